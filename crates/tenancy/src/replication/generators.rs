@@ -1,0 +1,102 @@
+//! Renders a generator, and marks the Secrets and ConfigMaps whose values would be lost with them.
+
+use crate::resources::block::Generator;
+use crate::resources::inventory::RANDOM;
+use crate::resources::render::{self, Moment, Rendered};
+use keeper::Identity;
+use keeper::internal::prune::{GENERATED, holds_values};
+use keeper::tracking::CREATED_BY;
+use object::{Map, Value};
+use runtime::runner::compute;
+use template::Data;
+
+/// The fields of a Secret or ConfigMap that have its values.
+const VALUES: [&str; 3] = ["data", "stringData", "binaryData"];
+
+/// The inputs of a generator for one namespace or tenant, apart from its context.
+pub(super) struct Rendering<'a> {
+    /// The indexes of the block and of the generator.
+    pub place: (usize, usize),
+    pub generator: &'a Generator,
+    pub variables: &'a [(&'a str, &'a Value)],
+    pub moment: &'a Moment,
+    /// The namespace of all targets, unless each names its own.
+    pub namespace: Option<&'a str>,
+    /// Whether the block has a condition or a context. Otherwise, every rendering replaces the values anyway.
+    pub can_preserve: bool,
+    /// Whether a CRD without the field may have pruned the policy that would have preserved a generated key.
+    pub lacks_policy: bool,
+}
+
+impl Rendering<'_> {
+    /// Returns the marked targets.
+    pub fn targets(&self, context: &Map) -> Result<Vec<Rendered>, String> {
+        let mut targets = self.render(context)?;
+        if self.lacks_policy || self.can_preserve && targets.iter().any(|target| has_values(&target.object)) {
+            for (target, again) in targets.iter_mut().zip(self.render(context)?) {
+                if self.lacks_policy && *target != again {
+                    target.origin += RANDOM;
+                }
+                if has_values(&target.object) && values(&target.object) != values(&again.object) {
+                    mark(target);
+                }
+            }
+            self.mark_reused(&mut targets, context);
+        }
+        Ok(targets)
+    }
+
+    /// Marks the targets that get their values from their own live objects, wherever those values first came from. In someone
+    /// else's object, only a value with a random default counts, because the others are derived from the owner's keys.
+    fn mark_reused(&self, targets: &mut [Rendered], context: &Map) {
+        let is_candidate = |live: &Value| live.annotation(GENERATED).is_none() && has_values(live);
+        let loaded = context.values().filter_map(Value::as_array).flatten();
+        let own = Vec::from_iter(loaded.filter(|live| self.find(targets, live).is_some() && is_candidate(live)));
+        if own.is_empty() {
+            return;
+        }
+        let mut emptied = context.clone();
+        let loaded = emptied.iter_mut().filter_map(|(_, loaded)| loaded.as_array_mut()).flatten();
+        for live in loaded.filter(|live| own.contains(&&**live)) {
+            VALUES.iter().for_each(|field| _ = live.set_at(&[field], Map::new().into()));
+        }
+        // A template that fails without the values cannot bring them back either.
+        let [first, second] = [(); 2].map(|()| self.render(&emptied).unwrap_or_default());
+        for live in own {
+            let other = if live.label(CREATED_BY).is_some() { &*targets } else { &second };
+            if self.find(&first, live).map(values) != self.find(other, live).map(values) {
+                targets.iter_mut().filter(|target| self.describes(&target.object, live)).for_each(mark);
+            }
+        }
+    }
+
+    /// Renders with a new seed. Otherwise all tenants would receive the same generated keys.
+    fn render(&self, context: &Map) -> Result<Vec<Rendered>, String> {
+        let mut moment = self.moment.clone();
+        getrandom::fill(&mut moment.seed).map_err(|error| format!("failed to get random data: {error}"))?;
+        let data = Data::Members(context.iter().chain(self.variables.iter().copied()).collect());
+        compute(|| render::generator(self.place, self.generator, &data, &moment))
+    }
+
+    fn find<'t>(&self, targets: &'t [Rendered], live: &Value) -> Option<&'t Value> {
+        targets.iter().map(|target| &target.object).find(|target| self.describes(target, live))
+    }
+
+    fn describes(&self, target: &Value, live: &Value) -> bool {
+        target.name() == live.name()
+            && self.namespace.unwrap_or(target.namespace()) == live.namespace()
+            && ["apiVersion", "kind"].iter().all(|field| target.get(field) == live.get(field))
+    }
+}
+
+fn has_values(object: &Value) -> bool {
+    Identity::of(object).is_some_and(|id| holds_values(&id.object()))
+}
+
+fn values(object: &Value) -> [Option<&Value>; 3] {
+    VALUES.map(|field| object.get(field))
+}
+
+fn mark(target: &mut Rendered) {
+    target.object.set_at(&["metadata", "annotations", GENERATED], "true".into());
+}
