@@ -36,6 +36,13 @@ pub fn owns_provenance(live: &Value, manager: &str) -> bool {
     applied(live, manager).is_some_and(|entry| keys(entry, "labels").iter().any(|key| key == names::CREATED_BY))
 }
 
+/// Returns whether only other replications than that of `manager` have labelled an object as managed.
+pub(crate) fn is_managed_only_by_others(live: &Value, manager: &str) -> bool {
+    let has_label = |entry: &Value| keys(entry, "labels").iter().any(|key| key == names::MANAGED_BY);
+    let is_replication = |entry: &&Value| entry.str_at(&["manager"]).is_some_and(names::is_replication_manager);
+    !applied(live, manager).is_some_and(has_label) && entries(live).iter().filter(is_replication).any(has_label)
+}
+
 /// Returns whether an object that was believed absent was indeed created by the apply of `manager`. It then has no
 /// other owner.
 pub fn is_sole(live: &Value, manager: &str) -> bool {

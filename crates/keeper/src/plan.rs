@@ -97,6 +97,8 @@ pub(crate) fn is_unrecorded(live: &Value, Target { manager, parent, .. }: Target
         && live.label(tracking::MANAGED_BY).is_some()
         && managed::applied(live, manager).is_some()
         && !managed::owns_provenance(live, manager)
+        // Its fields also stay in an object that it has orphaned.
+        && !managed::is_managed_only_by_others(live, manager)
 }
 
 /// Returns whether a field conflict may be forced although the policy does not request it. That is the case if the
