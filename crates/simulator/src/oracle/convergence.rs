@@ -114,6 +114,8 @@ pub struct History {
     has_departures: bool,
     /// The namespaces that were labelled with a Tenant that did not exist or was being deleted. No Tenant adopts them.
     unowned: BTreeSet<String>,
+    /// The Tenants that were created during the present operations, which admission may not have seen.
+    new_tenants: BTreeSet<String>,
     /// The Applications whose labels last changed apart from their spec. Labels alone create no version.
     relabelled: BTreeSet<String>,
     /// The name and spec of each Application that was ever relabelled. The manager may miss the edits in between.
@@ -135,6 +137,7 @@ pub fn remove_tenant_users(view: &mut View, reference: &View) {
 impl History {
     /// Notes an accepted operation. A second call adds only the changes in the state.
     pub fn note_operation(&mut self, state: &State, operation: &Operation) {
+        self.new_tenants.clear();
         match operation {
             Operation::Apply(manifest) | Operation::Sync(manifest) => self.note_applied(manifest),
             Operation::Orphan(tenant) => self.note_orphaned(state, &tenant.name),
@@ -172,9 +175,13 @@ impl History {
         } else if id.kind == "Namespace" && old != new {
             self.has_departures |= !old.is_empty() && after.is_some();
             self.unowned.remove(&id.name);
-            if !new.is_empty() && state.get(&Id::new("Tenant", new)).is_none_or(is_terminating) {
+            let has_lost_race = self.new_tenants.contains(new)
+                && after.as_deref().is_some_and(|it| items(it, "/metadata/ownerReferences").is_empty());
+            if has_lost_race || !new.is_empty() && state.get(&Id::new("Tenant", new)).is_none_or(is_terminating) {
                 self.unowned.insert(id.name.clone());
             }
+        } else if id.kind == "Tenant" && before.is_none() {
+            self.new_tenants.insert(id.name.clone());
         } else if id.kind == "Tenant" && after.is_none() {
             let is_member =
                 |name: &&String| state.get(&Id::new("Namespace", name)).is_some_and(|it| label(it, TENANT) == id.name);

@@ -274,6 +274,8 @@ impl Ledger {
             if record.end.is_none() || Some(parent) == edited {
                 record.end = Some(end);
             }
+            // A new parent of the same name has yet to adopt the object.
+            record.is_applied &= state.get(parent).is_some();
         }
         self.declarations = declarations(state);
         for Declaration { id, cluster, tenant, item } in &self.declarations {
