@@ -134,7 +134,7 @@ impl Work<'_> {
             object.set_at(&["metadata", "annotations", KEEP], "true".into());
         }
         // A template that reuses the live values renders no random ones again.
-        if live.is_some_and(|live| live.annotation(GENERATED).is_some()) && desired.origin.contains("generator") {
+        if live.is_some_and(|live| live.annotation(GENERATED).is_some()) && desired.is_from_generator() {
             object.set_at(&["metadata", "annotations", GENERATED], "true".into());
         }
         object
@@ -167,7 +167,12 @@ impl Work<'_> {
         if desired.policy.deletion == Deletion::Remove && !self.is_referenced(desired, live) {
             operations.extend(tracking::remove_owner_reference(live?, self.parent));
         }
-        if is_generated(&key, &desired.object) && !is_generated(&key, live?) {
+        // A condition also preserves a value whose source has changed since.
+        let is_outlasting = desired.is_from_generator()
+            && desired.condition.is_some()
+            && target.item.state.created
+            && secrets::replaced_key(&target.item.identity.kind, &desired.object, live?).is_some();
+        if (is_outlasting || is_generated(&key, &desired.object)) && !is_generated(&key, live?) {
             tracking::add(live?, "annotations", GENERATED, "true", &mut operations);
         }
         Some(operations)

@@ -44,6 +44,14 @@ pub struct Desired {
     pub rendered_from: Option<CompactString>,
 }
 
+impl Desired {
+    /// Returns whether a generator has rendered it.
+    #[doc(hidden)]
+    pub fn is_from_generator(&self) -> bool {
+        self.origin.contains("generator")
+    }
+}
+
 /// How much of the parent's targets a run is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {

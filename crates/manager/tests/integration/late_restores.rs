@@ -1,8 +1,6 @@
 //! Objects that a backup tool restores after the cluster has moved on, or long after the objects that need them.
 
-use client::Client;
 use runtime::internal::Semantics;
-use test_kit::Proxy;
 
 use crate::common::{Fixture, GTR, data, gtr};
 use crate::permit_endings::global_template;
@@ -537,54 +535,4 @@ async fn no_tool_restores_the_binding_of_a_former_tenant_into_a_new_namespace() 
     saved.set_at(&["metadata", "labels", "tenancy.stanchion.dev/former-tenant"], "true".into());
     let api = f.client.acting_as("tool", &["system:masters"]).api(&f.resource(&saved).await);
     assert!(api.create("default", &saved).await.unwrap_err().to_string().contains("made for tenant members"));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_password_that_is_restored_after_a_template_has_looked_for_it_is_kept() {
-    let template = r#"{apiVersion: v1, kind: Secret, metadata: {name: pw, namespace: default, labels: {role: pw}}, data: {value:
-        {{ getResourceByName "pw" .s | get "data" | default dict | get "value" | default (randAlphaNum 12) | quote }} }}"#;
-    for lookup in ["name: pw", "selector: {matchLabels: {role: pw}}"] {
-        let spec = format!(
-            "scope: None\nresources: [{{generators: [{{template: '{template}'}}], context: {{resources: [
-                {{index: s, apiVersion: v1, kind: Secret, namespace: default, {lookup}}},
-                {{index: c, apiVersion: v1, kind: ConfigMap, namespace: default, name: later}}]}}}}]"
-        );
-        let mut proxy = None;
-        let connect = |client: Client| client.wrap_transport(|inner| proxy.insert(Proxy::new(inner)).clone());
-        let (old, new) = (Fixture::new().await, Fixture::with(manager::Admission::default(), connect).await);
-        replicate(&old, "g", &spec).await;
-        let (parent, saved) =
-            (old.find(GTR, "", "g").await.unwrap(), old.find("Secret", "default", "pw").await.unwrap());
-        restore(&new, &parent).await;
-        proxy.unwrap().overtake(settle(), &["GET", "configmaps/later"], restore_with_managers(&new, &saved)).await;
-        new.ready(GTR, "", "g", "True", "").await;
-        assert_eq!(new.find("Secret", "default", "pw").await.unwrap().get("data"), saved.get("data"), "{lookup}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_value_that_a_template_reads_back_is_data_although_it_was_not_drawn_at_random() {
-    let f = Fixture::new().await;
-    let spec = |name: &str, value: &str| {
-        let template =
-            format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{value: {value} }} }}");
-        let context = format!("{{index: own, apiVersion: v1, kind: ConfigMap, name: {name}}}");
-        format!("resources: [{{generators: [{{template: '{template}'}}], context: {{resources: [{context}]}}}}]")
-    };
-    let lookup = r#"{{ getResourceByName "reused" .own | get "data" | default dict | get "value" | default "new" }}"#;
-    for (name, value, expected) in [("reused", lookup, Some("true")), ("declared", "first", None)] {
-        for value in ["first", value] {
-            replicate(&f, name, &spec(name, value)).await;
-        }
-        settle().await;
-        let live = f.there("solar-a", name).await;
-        assert_eq!((data(&live, "value"), live.annotation("prune.stanchion.dev/generated")), (Some("first"), expected));
-    }
-    let new = Fixture::new().await;
-    restore(&new, &f.find(GTR, "", "reused").await.unwrap()).await;
-    settle().await;
-    restore_with_managers(&new, &f.there("solar-a", "reused").await).await;
-    outwait().await;
-    assert_eq!(data(&new.there("solar-a", "reused").await, "value"), Some("first"));
-    assert_eq!(data(&new.there("solar-b", "reused").await, "value"), Some("new"));
 }

@@ -7,6 +7,7 @@ mod clusters;
 mod common;
 mod cost;
 mod fairness;
+mod generated_values;
 mod handovers;
 mod hostile;
 mod inventory_model;

@@ -57,7 +57,14 @@ impl Data {
             };
             restore::is_irreplaceable(rules, &key, object, edits).then_some(key)
         };
-        let objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
+        let mut objects: HashSet<ObjectKey> = targets.iter().filter_map(key_of_data).collect();
+        // Templates that have not found the data may have put a substitute for its values into any object, such as a Job.
+        let place =
+            |it: &Desired| (it.tenant.clone(), (scope == Scope::Namespace).then(|| it.object.namespace().to_owned()));
+        let is_missed = |it: &&Desired| it.rendered_from.as_deref() == Some("") && key_of_data(it).is_some();
+        let incomplete: HashSet<_> = targets.iter().filter(is_missed).map(place).collect();
+        let provisional = targets.iter().filter(|it| it.is_from_generator() && incomplete.contains(&place(it)));
+        objects.extend(provisional.filter_map(|it| Some(Identity::of(&it.object)?.object())));
         let names: BTreeSet<&str> = targets.iter().map(|it| it.object.namespace()).collect();
         let (saved, arrival) = (SavedTenants::of(parent), Arrival::of(parent));
         let own = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);

@@ -332,11 +332,11 @@ impl<'a> Collector<'a> {
         for (index, generator) in block.generators.iter().enumerate() {
             let rendering = Rendering {
                 place: (number, index),
+                block,
                 generator,
                 variables: &variables,
                 moment: &self.moment,
                 namespace: turn.namespace.map(Value::name),
-                can_preserve: block.condition.is_some() || !block.context.is_empty(),
                 lacks_policy: stored.is_some_and(|block| block.policy.is_none()),
             };
             targets.extend(rendering.targets(context).map_err(|error| redactor_of(context).redact(&error))?);
