@@ -13,6 +13,7 @@ mod baseline;
 mod breaking;
 mod configuration;
 mod coverage;
+mod credentials;
 mod decoding;
 mod field;
 mod finding;

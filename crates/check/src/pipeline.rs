@@ -281,7 +281,9 @@ impl<'a> Run<'a> {
         {
             return Verdict { diagnostics, ..Verdict::default() };
         }
-        unserved::explain(&catalogue, object, self.options.ignore_missing_schemas, self.target).into()
+        let explanation = unserved::explain(&catalogue, object, self.options.ignore_missing_schemas, self.target);
+        let hint = (explanation.severity == Severity::Unchecked).then(|| self.schemas.misspelt_kind(object)).flatten();
+        Verdict { diagnostics: [explanation].into_iter().chain(hint).collect(), ..Verdict::default() }
     }
 
     /// Sends an update if there is a usable previous version, and otherwise a create.

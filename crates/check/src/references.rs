@@ -144,8 +144,8 @@ impl Objects<'_> {
         let [_, namespace, own] = Some(name(service)).filter(|[kind, ..]| *kind == "Service")?;
         let selector = service.value.at(&["spec", "selector"])?.as_object()?;
         let prefixes = [own].into_iter().chain(own.rmatch_indices('-').map(|(end, _)| &own[..end]));
-        let mut names =
-            prefixes.flat_map(|it| ["Deployment", "StatefulSet", "DaemonSet"].map(|kind| [kind, namespace, it]));
+        let mut names = prefixes
+            .flat_map(|it| ["Deployment", "StatefulSet", "DaemonSet", "Rollout"].map(|kind| [kind, namespace, it]));
         let workload = names.find_map(|name| self.by_name.get(&name)?.first())?.manifest;
         let is_selected = |workload: &Manifest| {
             pod_labels(workload)

@@ -4,7 +4,6 @@ use crate::field;
 use crate::finding::Finding;
 use crate::input::origin::{Origin, scalar_text};
 use crate::input::{Manifest, is_crd, type_of};
-use crate::inventory::Entry;
 use crate::repository::data;
 use crate::repository::fields::{entries, nodes};
 use crate::review::Change;
@@ -212,33 +211,6 @@ pub(crate) fn is_secret(value: &Value) -> bool {
         || value.str_at(&["target", "kind"]) == Some("Secret")
 }
 
-/// Returns a Secret with the credentials that deployers and Helm values contain. A build can copy them to any kind.
-pub(crate) fn credentials<'a>(deployed: impl Iterator<Item = &'a Entry<'a>>) -> Value {
-    const ENDINGS: &str = "pass password passwd passphrase pwd token secret apikey accesskey secretkey privatekey";
-    let mut inputs = Vec::new();
-    for entry in deployed {
-        inputs.push(&*entry.deployer.object);
-        if let Origin::Helm { layers } | Origin::Packed { layers } = &entry.manifest.origin {
-            inputs.extend(layers.settings.iter().map(|layer| &layer.value));
-        }
-    }
-    let mut seen = HashSet::new();
-    inputs.retain(|input| seen.insert(std::ptr::from_ref(*input)));
-    let mut found = Vec::new();
-    for (key, node) in inputs.into_iter().flat_map(|input| nodes(input, |_, _| false)) {
-        let Some(text) = scalar_text(node.get("value").unwrap_or(node)) else { continue };
-        let key = node.str_at(&["name"]).unwrap_or(key);
-        for (key, text) in text.lines().filter_map(|line| line.split_once([':', '='])).chain([(key, &*text)]) {
-            let key = key.to_lowercase().replace(is_separator, "");
-            // By convention, `existingSecret` and its like hold names.
-            if ENDINGS.split(' ').any(|ending| key.ends_with(ending)) && !key.contains("existing") {
-                found.push(Value::from(text.trim_matches([' ', '"', '\'', ','])));
-            }
-        }
-    }
-    secret_of(found.into())
-}
-
 /// Returns a Secret that has the scalars of `values`.
 pub(crate) fn secret_of(values: Value) -> Value {
     map! { "stringData" => map! { "key" => values } }.into()
@@ -384,7 +356,7 @@ fn overlaps(secret: &str, text: &str) -> bool {
     secret == text || runs(text).any(|run| runs(secret).any(|other| other == run))
 }
 
-fn is_separator(character: char) -> bool {
+pub(crate) fn is_separator(character: char) -> bool {
     !character.is_alphanumeric()
 }
 

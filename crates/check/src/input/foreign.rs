@@ -77,7 +77,7 @@ fn resembles_object(value: &Value) -> bool {
         || value.as_array().is_some_and(|items| items.iter().any(resembles_object))
 }
 
-fn is_tool_configuration(document: &Value) -> bool {
+pub(crate) fn is_tool_configuration(document: &Value) -> bool {
     match type_of(document) {
         ("", "v1", "Config") => true,
         // Talos and several linters use a bare version. The core group has only v1.

@@ -2,7 +2,7 @@
 
 pub(crate) mod file;
 pub(crate) mod files;
-mod foreign;
+pub(crate) mod foreign;
 pub(crate) mod origin;
 pub(crate) mod path;
 pub(crate) mod place;
@@ -12,8 +12,8 @@ pub use pattern::Pattern;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::inventory::Deployer;
 use crate::inventory::phase::Phase;
-use crate::parallel;
 use crate::unknown::Unknowns;
+use crate::{credentials, parallel};
 use object::Value;
 use object::internal::version::Version;
 use origin::Origin;
@@ -247,7 +247,13 @@ impl Manifest {
         if let Some(label) = self.origin.label().filter(|_| severity != Severity::Unchecked) {
             message += &format!(" ({label})");
         }
-        let text = if self.kind() == "Secret" { "" } else { source.lines(line..line + 1) };
+        let text = source.lines(line..line + 1);
+        let is_credential =
+            |value| credentials::of_output(&self.value).into_iter().any(|other| std::ptr::eq(other, value));
+        let is_hidden = self.kind() == "Secret"
+            || credentials::are_assigned_in(text)
+            || self.field(&field).is_some_and(|value| value.as_object().is_none() && is_credential(value));
+        let text = if is_hidden { "" } else { text };
         let excerpt = text.trim_end().chars().take(160).collect();
         let (kind, name) = (self.kind().to_owned(), self.unknowns.restore(self.name()));
         Finding { excerpt, kind, name, field, ..Finding::in_file(severity, &source.name, line, message) }

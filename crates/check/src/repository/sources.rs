@@ -40,13 +40,9 @@ impl<'a> Written<'a> {
         self.content.as_deref().unwrap_or_default()
     }
 
-    /// Returns the error about a template in a plain directory. Argo CD skips a malformed file unless it has three keys.
-    fn rejection_as_template(&self) -> Option<Finding> {
-        let finding = self.content.as_ref().err().filter(|it| it.message == crate::input::file::TEMPLATE)?;
-        let text = std::fs::read_to_string(&self.path).ok()?;
-        let is_manifest = ["apiVersion:", "kind:", "metadata:"].iter().all(|key| text.contains(key));
-        let message = "Argo CD cannot parse this template, because its directory is not a chart";
-        is_manifest.then(|| Finding::in_file(Severity::Error, &finding.file, 0, message))
+    /// Returns whether it is neither validated nor reported as unreadable.
+    fn is_set_aside(&self) -> bool {
+        self.content.as_ref().is_err_and(|finding| finding.severity != Severity::Unreadable)
     }
 }
 
@@ -318,9 +314,8 @@ impl<'a> Declared<'a> {
                     }
                     let applied: Vec<_> =
                         files.iter().filter(|file| source.applies(file.link.as_ref().unwrap_or(&file.path))).collect();
-                    if context.sources.reviews {
-                        self.build.findings.extend(applied.iter().filter_map(|file| file.rejection_as_template()));
-                    }
+                    let validated = applied.iter().filter(|file| !file.is_set_aside()).map(|file| file.path.as_path());
+                    source.report_other_files(context, &validated.collect(), &mut self.build);
                     self.sources.push(Source::Files(applied, namespace.to_owned()));
                 }
                 Target::Directory(source) if context.excludes(&source.path) => {}
@@ -411,6 +406,8 @@ impl<'a> Declared<'a> {
         let ignored = overlay.plan.files.iter().find(|file| ignore.excludes(file));
         let faults =
             scan.undecodable.iter().map(|file| (file, undecodable)).chain(ignored.map(|file| (file, left_out)));
+        let unserved = "Flux applies this file, but no cluster serves its kind; list it in .sourceignore";
+        let faults = faults.chain(scan.unserved.iter().map(|file| (file, unserved)));
         let fault = |(file, text): (&PathBuf, _)| {
             Finding::in_file(Severity::Error, &context.names.of(file), 0, format!("{text} ({label})"))
         };

@@ -93,9 +93,11 @@ pub(super) fn compare(
     secrets: &Secrets,
     masks_inputs: bool,
 ) -> Vec<FieldChange> {
+    let credentials = values.map(crate::credentials::of_output).concat();
     let reveals = |value: &Value| {
         let forms = scalar_text(value).map(|text| [old.unknowns.restore(&text), new.unknowns.restore(&text), text]);
-        forms.iter().flatten().any(|text| secrets.are_revealed_by(text))
+        credentials.iter().any(|credential| std::ptr::eq(*credential, value))
+            || forms.iter().flatten().any(|text| secrets.are_revealed_by(text))
     };
     let change = |difference: Difference| {
         let sides = [difference.old, difference.new];

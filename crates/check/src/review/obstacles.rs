@@ -40,6 +40,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
         let mut warnings =
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
+        warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
         warnings.extend(absent_namespace(entry, &mut namespaces));
         warnings.extend(late.remove(&position));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
@@ -136,6 +137,18 @@ fn needs(user: &Value, other: &Entry) -> bool {
         || list(&other.manifest.value, &["subjects"]).iter().any(is_account)
         || name[0] == "AppProject" && project == Some(name[2])
         || inputs.any(|(target, reference)| target == name && !is_true(reference, &["optional"]))
+}
+
+/// Reports a new size for a claim that names its volume, if the files lack the class that would decide on it.
+fn static_resize(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
+    let claim = &after.manifest.value;
+    let volume = given(claim, &["spec", "volumeName"]).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
+    let class = given(claim, &["spec", "storageClassName"]);
+    let is_class = |other: &Entry| other.manifest.kind() == "StorageClass" && Some(other.manifest.name()) == class;
+    let size = ["spec", "resources", "requests", "storage"];
+    (before.manifest.value.at(&size) != claim.at(&size) && !review.new.entries.iter().any(is_class)).then(|| {
+        format!("it is bound to the static volume {volume}, so resizing fails unless a StorageClass allows expansion")
+    })
 }
 
 /// Reports a hook that Helm creates while the object of its last run exists.

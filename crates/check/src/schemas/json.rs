@@ -53,6 +53,19 @@ impl<'a> JsonSchemas<'a> {
         }
     }
 
+    /// Returns a warning if a catalog's directory for the object's group has a kind that is one edit away from its own.
+    pub fn misspelt_kind(&self, object: &Value) -> Option<Diagnostic> {
+        let (group, _, kind) = type_of(object);
+        // The group comes from a manifest, and must not lead to another directory.
+        let group = Some(group).filter(|group| group.starts_with(char::is_alphanumeric))?;
+        let catalogs = self.templates.iter().filter_map(|template| template.split_once("{{.Group}}/"));
+        let files = catalogs.flat_map(|(root, _)| std::fs::read_dir(format!("{root}{group}"))).flatten().flatten();
+        let kinds = files.filter_map(|file| Some(file.file_name().to_str()?.split_once('_')?.0.to_owned()));
+        let (edits, similar) = kinds.map(|known| (distance(&known, &kind.to_lowercase()), known)).min()?;
+        let message = format!("the schemas of {group} have no kind {kind}, but they have {similar}");
+        (edits == 1).then(|| Diagnostic::new(Severity::Warning, "kind", message).caused_by(Cause::Reference))
+    }
+
     fn lookup(&self, (group, version, kind): Type) -> Arc<Lookup> {
         let find = || {
             let files = self.templates.iter().flat_map(|template| layout::files(template, (group, version, kind)));

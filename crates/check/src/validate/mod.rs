@@ -16,7 +16,7 @@ use crate::repository::fields::given;
 use crate::review::{self, Edits, Effects, Renderings, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
-use crate::secrets::{self, Secrets};
+use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::versions::Report;
 use crate::{baseline, parallel, references, unknown};
@@ -162,7 +162,7 @@ impl<'a> Check<'a> {
         };
         let early = deployers.iter().flat_map(|deployer| deployer.interim.manifests());
         let manifests = all.iter().chain(&old_all).map(|entry| entry.manifest).chain(early);
-        let credentials = settings.reviews.then(|| secrets::credentials(all.iter().chain(&old_all)));
+        let credentials = settings.reviews.then(|| crate::credentials::of_inputs(all.iter().chain(&old_all)));
         let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()).chain(&credentials));
         let review = Review {
             old: whole_old,

@@ -78,6 +78,13 @@ fn json_schemas_are_found_in_the_layouts_of_kubeconform() {
 }
 
 #[test]
+fn a_kind_that_resembles_one_of_the_catalog_is_reported() {
+    let object = widget("{}").replace("Widget", "Widgt");
+    let workspace = Workspace::new(&[("s/shop.example.com/widget_v1.json", GENERATED), ("a.yaml", &object)]);
+    workspace.expect("check --semantics 0.5 --schemas s a.yaml", 0, &["not checked", "but they have widget"]);
+}
+
+#[test]
 fn a_generated_schema_has_the_effect_of_its_crd() {
     let workspace = Workspace::new(&[("s/widget_v1.json", GENERATED)]);
     for (spec, code, expected) in [

@@ -1,6 +1,7 @@
 //! Argo CD's Applications and ApplicationSets: the directories and the charts that they deploy.
 
 mod generators;
+mod plain;
 mod release;
 mod set;
 

@@ -2,7 +2,7 @@
 
 use super::Ignore;
 use crate::input::files::{self, File};
-use crate::input::{file, type_of};
+use crate::input::{file, foreign, type_of};
 use crate::repository::Context;
 use crate::repository::plan::kustomization_file;
 use object::Value;
@@ -17,6 +17,8 @@ pub(in crate::repository) struct Scan {
     pub ignored: Vec<PathBuf>,
     /// The files on which Flux fails.
     pub undecodable: Vec<PathBuf>,
+    /// The configuration files of other tools, which Flux decodes and then fails to apply.
+    pub unserved: Vec<PathBuf>,
     /// The files that SOPS has encrypted as a whole.
     pub encrypted: Vec<PathBuf>,
 }
@@ -32,8 +34,14 @@ impl Scan {
                 true if kustomization_file(&path).is_some_and(|file| !ignore.excludes(&file)) => {
                     self.resources.push(path)
                 }
+                true if path.join("Chart.yaml").exists() && !ignore.excludes(&path.join("Chart.yaml")) => {
+                    self.undecodable.push(path.join("Chart.yaml"));
+                }
                 true if path.join("Chart.yaml").exists() => {
-                    self.undecodable.extend(Some(path.join("Chart.yaml")).filter(|file| !ignore.excludes(file)));
+                    // The ignored files are still checked as a chart.
+                    let count = self.ignored.len();
+                    self.visit(context, &path, ignore);
+                    self.ignored.truncate(count);
                 }
                 true => self.visit(context, &path, ignore),
                 false if !path.extension().is_some_and(|it| it == "yaml" || it == "yml") => {}
@@ -53,8 +61,18 @@ impl Scan {
             Ok(all) if all.iter().any(|it| crate::unknown::is_encrypted(type_of(&it.value).2)) => {
                 self.encrypted.push(file.path);
             }
-            Ok(all) if all.iter().all(|it| decodes(&it.value)) => {}
+            Ok(all) if all.iter().all(|it| decodes(&it.value)) => {
+                self.unserved.extend(all.iter().any(|document| is_unserved(&document.value)).then_some(file.path));
+            }
             _ => self.undecodable.push(file.path),
         }
     }
+}
+
+/// Returns whether a document configures another tool, and neither kustomize nor Flux drops it.
+fn is_unserved(document: &Value) -> bool {
+    let local = document.str_at(&["metadata", "annotations", "config.kubernetes.io/local-config"]);
+    foreign::is_tool_configuration(document)
+        && type_of(document).2 != "Kustomization"
+        && local.is_none_or(|value| value == "false")
 }

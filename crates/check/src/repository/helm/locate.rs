@@ -102,6 +102,10 @@ fn layers(context: &Context<'_>, release: &Release) -> Layers {
     }
     let defaults = release.directory().map(|root| root.join("values.yaml"));
     settings.extend(defaults.iter().flat_map(|file| read(file)));
+    // A review masks the credentials among the defaults of subcharts too.
+    if let Some(root) = release.directory().filter(|_| context.sources.reviews) {
+        settings.extend(paths::expand(root, "charts/**/values.yaml").iter().flat_map(|file| read(file)));
+    }
     let known = known.or(release.has_untyped_values().then_some(settings.len()));
     Layers { label: release.label(), patches: Vec::new(), settings, known }
 }

@@ -158,3 +158,27 @@ fn the_failures_of_charts_and_post_renderers_are_masked() {
         expect(&report, "barracuda", false);
     }
 }
+
+#[test]
+fn a_credential_in_a_plain_manifest_is_masked() {
+    let job = JOB.replace("name: a,", "name: a, env: [{name: DB_PASSWORD, value: swordfish}],");
+    let report = review(&[("a.yaml", &job)], &[("a.yaml", &job.replace("swordfish", "barracuda"))]);
+    expect(&report, "env[name=DB_PASSWORD].value", true);
+    expect(&report, "swordfish", false);
+    expect(&report, "barracuda", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_copy_of_a_credential_in_a_subchart_is_masked() {
+    let template = format!("{CONFIG_MAP}data: {{a: '{{{{ .Values.SECRET_KEY_BASE }}}}'}}");
+    let files = [
+        CHART,
+        ("release.yaml", RELEASE),
+        ("chart/charts/db/Chart.yaml", "{apiVersion: v2, name: db, version: 1.0.0}"),
+        ("chart/charts/db/templates/a.yaml", &template),
+    ];
+    let report = review(&files, &[("chart/charts/db/values.yaml", "SECRET_KEY_BASE: barracuda7")]);
+    expect(&report, "(masked)", true);
+    expect(&report, "barracuda", false);
+}

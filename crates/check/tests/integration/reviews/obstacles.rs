@@ -204,3 +204,45 @@ fn argo_cd_needs_a_namespace() {
     let report = review(&[("shop.yaml", &application), ("apps/a.yaml", WIDGETS)], &added);
     assert_eq!(severities(&report, "namespace not specified"), ["error"; 2]);
 }
+
+const K3D: &str = "{apiVersion: k3d.io/v1alpha5, kind: Simple, metadata: {name: a}}";
+
+#[test]
+fn argo_cd_reads_every_file_of_a_plain_directory() {
+    let application = with_options("directory: {recurse: true, exclude: excluded.yaml}");
+    let added = [
+        ("apps/k3d.yaml", K3D),
+        ("apps/excluded.yaml", K3D),
+        ("apps/a/kustomization.yaml", "{apiVersion: kustomize.config.k8s.io/v1beta1, kind: Kustomization}"),
+        ("apps/chart/Chart.yaml", CHART.1),
+        ("apps/chart/templates/a.yaml", &format!("{CONFIG_MAP}{{{{- end }}}}")),
+        ("apps/chart/templates/b.yaml", CONFIG_MAP),
+        ("apps/comments.yaml", "--- # apiVersion: kind: metadata:"),
+        ("apps/data.json", r#"{"a": 1}"#),
+    ];
+    let report = review(&[("shop.yaml", &application), ("apps/a.yaml", CLAIM)], &added);
+    assert_eq!(severities(&report, "no cluster serves"), ["error"; 2], "{report}");
+    assert_eq!(severities(&report, "Argo CD cannot parse"), ["error"; 2], "{report}");
+    expect(&report, "applies this file as it is written", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_applies_the_configuration_of_another_tool() {
+    let report = review(&with_variables(CONFIG_MAP), &[("apps/k3d.yaml", K3D)]);
+    assert_eq!(severities(&report, "no cluster serves"), ["error"], "{report}");
+}
+
+#[test]
+fn a_static_volume_that_grows_and_a_port_that_a_rollout_lacks_are_warnings() {
+    let old = claim_of_class("manual").replace("spec: {", "spec: {volumeName: v, ")
+        + "---
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {a: b}, ports: [{port: 80, targetPort: http}]}}
+---
+{apiVersion: argoproj.io/v1alpha1, kind: Rollout, metadata: {name: web},
+ spec: {template: {metadata: {labels: {a: b}}, spec: {containers: [{ports: [{name: http}]}]}}}}";
+    let new = old.replace("1Gi", "2Gi").replace("Port: http", "Port: htp");
+    let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+    assert_eq!(severities(&report, "static volume v"), ["warning"], "{report}");
+    assert_eq!(severities(&report, "Rollout web has no port named htp"), ["warning"], "{report}");
+}

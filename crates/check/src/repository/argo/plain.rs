@@ -1,0 +1,64 @@
+//! The files of a plain directory that are not manifests. Argo CD reads them like any other.
+
+use super::Directory;
+use crate::coverage::Gap;
+use crate::finding::{Finding, Severity};
+use crate::input::{file, files, foreign, type_of};
+use crate::inventory::Opaque;
+use crate::repository::fields::{is_true, text};
+use crate::repository::{Build, Context, paths};
+use object::Value;
+use std::collections::HashSet;
+use std::path::Path;
+
+impl Directory {
+    /// Reports the files that Argo CD applies or fails to parse, except those that are `validated` as manifests.
+    pub fn report_other_files(&self, context: &Context<'_>, validated: &HashSet<&Path>, build: &mut Build) {
+        let recurses = is_true(&self.source, &["directory", "recurse"]);
+        let mut pending = vec![self.path.clone()];
+        while let Some(directory) = pending.pop() {
+            let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+            let mut children = Vec::from_iter(entries.map(|entry| entry.path()));
+            children.sort();
+            for path in children.into_iter().filter(|path| files::name(path) != ".git" && !context.excludes(path)) {
+                if path.is_dir() && !path.is_symlink() && recurses {
+                    pending.push(path);
+                } else if path.is_file() && !validated.contains(&*paths::canonical(&path)) && self.applies(&path) {
+                    report(&path, &context.names.of(&path), build);
+                }
+            }
+        }
+    }
+}
+
+fn report(path: &Path, name: &str, build: &mut Build) {
+    let documents = file::fragments(path, name);
+    let mut values =
+        Vec::from_iter(documents.iter().flatten().map(|document| &document.value).filter(|value| !value.is_null()));
+    let has_kind = |value: &&Value| !type_of(value).2.is_empty();
+    let error = |cause: &str| {
+        Finding::in_file(Severity::Error, name, 0, format!("{cause}; move the file or list it in directory.exclude"))
+    };
+    if !values.first().is_some_and(has_kind) {
+        let content = std::fs::read_to_string(path).unwrap_or_default();
+        let is_blank = documents.is_ok() && values.is_empty();
+        // Argo CD ignores YAML that does not start with an object, unless it has these three keys.
+        let has_keys = ["apiVersion:", "kind:", "metadata:"].iter().all(|key| content.contains(key));
+        if has_keys && !is_blank || name.ends_with(".json") {
+            let noun = if content.contains("{{") { "template" } else { "file" };
+            build
+                .findings
+                .push(error(&format!("Argo CD cannot parse this {noun}, and its source is a plain directory")));
+        }
+        return;
+    }
+    values.retain(|value| text(value, &["metadata", "annotations", "argocd.argoproj.io/hook"]) != "Skip");
+    if values.iter().any(|value| type_of(value).1.is_empty() || foreign::is_tool_configuration(value)) {
+        build.findings.push(error("Argo CD applies this file of a plain directory, but no cluster serves its kind"));
+    } else if !values.is_empty() {
+        let message =
+            "not checked: Argo CD applies this file as it is written, because its source is a plain directory";
+        build.gap(Gap::NotBuilt, Finding::in_file(Severity::Warning, name, 0, message));
+        build.opaque(Opaque::Build, vec![path.to_owned()]);
+    }
+}
