@@ -1,5 +1,6 @@
 //! Decides whether an undisturbed run shows that the operator has done its work.
 
+use crate::checks::Strictness;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
 use crate::state::{Change, Checkpoint, Fields, Id, Readiness, is_within, text};
@@ -22,14 +23,24 @@ enum Signal {
     Problem,
 }
 
-/// Returns the custom resources that report their readiness, but were not ready after any step.
-pub(crate) fn never_ready(run: &Recording) -> BTreeSet<&Id> {
-    let (mut waiting, mut ready) = (BTreeSet::new(), BTreeSet::new());
-    for object in run.checkpoints.iter().flat_map(|it| &it.objects).filter(|it| it.id.builtin_kind().is_empty()) {
-        let Some(is_ready) = readiness(&object.fields) else { continue };
-        if is_ready { &mut ready } else { &mut waiting }.insert(&object.id);
+/// Returns the custom resources that were not ready after any step. Unless a field proves readiness, a condition that
+/// reports a problem overrides a phase. The name of another field, such as `failoverMode`, is too weak a sign.
+pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTreeSet<&Id> {
+    let mut reports = BTreeMap::<&Id, Vec<(Option<bool>, bool)>>::new();
+    for state in states {
+        let problems = problems(state);
+        for object in state.objects.iter().filter(|object| object.id.builtin_kind().is_empty()) {
+            let is_failing = strictness == Strictness::Strict
+                && !has_result(&object.fields)
+                && problems.iter().any(|(id, path)| **id == object.id && is_within(path, ".status.conditions"));
+            reports.entry(&object.id).or_default().push((readiness(&object.fields), is_failing));
+        }
     }
-    &waiting - &ready
+    reports.retain(|_, steps| {
+        let was_ready = steps.iter().filter_map(|&(is_ready, is_failing)| Some(is_ready? && !is_failing)).max();
+        was_ready == Some(false) || steps.iter().all(|&(_, is_failing)| is_failing)
+    });
+    reports.into_keys().collect()
 }
 
 /// Returns the custom resources that count as ready without a proof, each with the field that was read.
@@ -168,6 +179,29 @@ mod tests {
             assert_eq!(names, expected, "{old} {new}");
         }
         assert!(halted(&Checkpoint::default(), &state("Failed")).is_empty());
+    }
+
+    #[test]
+    fn a_resource_that_always_reports_a_failure_is_never_ready() {
+        let degraded = json!([{"type": "Degraded", "status": "True"}]);
+        let failing = json!({"phase": "Running", "conditions": [{"type": "Reconciled", "status": "False"}]});
+        for (statuses, expected) in [
+            (vec![failing.clone()], [0, 1]),
+            (vec![failing, json!({"phase": "Running"})], [0, 0]),
+            (vec![json!({"conditions": degraded})], [0, 1]),
+            (vec![json!({}), json!({"conditions": degraded})], [0, 0]),
+            (vec![json!({"ready": true, "conditions": degraded})], [0, 0]),
+            (vec![json!({"phase": "Running", "failoverMode": "auto"})], [0, 0]),
+            (vec![json!({"phase": "Failed"})], [1, 1]),
+        ] {
+            let states = Vec::from_iter(statuses.iter().map(|status| {
+                let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "status": status});
+                Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }
+            }));
+            let found =
+                [Strictness::Lenient, Strictness::Strict].map(|strictness| never_ready(&states, strictness).len());
+            assert_eq!(found, expected, "{statuses:?}");
+        }
     }
 
     #[test]

@@ -128,7 +128,7 @@ fn may_be_intended(difference: &Symptom) -> bool {
         Symptom::Field { field, actual: Some(_), expected: Some(_), .. } if is_within(field, "status.conditions") => {
             false
         }
-        Symptom::Field { object, field, .. } => {
+        Symptom::Field { object, field, .. } | Symptom::Mismatch { object, field, .. } => {
             is_within(field, "status")
                 || is_within(field, "spec.volumeClaimTemplates")
                 || matches!(object.builtin_kind(), "PersistentVolumeClaim" | "Job")

@@ -185,6 +185,24 @@ mod tests {
     }
 
     #[test]
+    fn a_released_command_line_gets_hints_about_values_that_no_secret_identifies() {
+        for (usual, actual, expected) in [
+            ("ConfigMap:data.id=#a Db:spec.id=#a", "ConfigMap:data.id=#a Db:spec.id=#b", [Weight::Hint, Weight::Harm]),
+            ("Secret:data.k=#;info", "Secret:data.k=#;debug", [Weight::Hint, Weight::Harm]),
+            (
+                "Db:spec.id=#a Pod:metadata.labels.by=#a",
+                "Db:spec.id=#a Pod:metadata.labels.by=#b",
+                [Weight::Expected, Weight::Expected],
+            ),
+        ] {
+            let weights = [Strictness::Lenient, Strictness::Strict].map(|strictness| {
+                weight(&format!("> {usual}"), &format!("> {actual}"), &Fault::Downtime {}, strictness)
+            });
+            assert_eq!(weights, expected, "{actual}");
+        }
+    }
+
+    #[test]
     fn only_another_configuration_is_a_reason_to_stop_pods() {
         let stale = Fault::StaleRestart { resource: None, from: 2, before: None };
         for (fault, reference, actual, expected) in [

@@ -262,8 +262,9 @@ impl<'a> History<'a> {
     /// Returns whether the operator did its work as well as it does for the user's own steps.
     pub fn works(&self, run: &Recording) -> bool {
         let runs = self.given.runs.read();
+        let strictness = self.search.runner.rules.strictness;
         run.unresolved.is_subset(&runs[0].unresolved)
-            && never_ready(run).is_subset(&never_ready(&runs[0]))
+            && never_ready(&run.checkpoints, strictness).is_subset(&never_ready(&runs[0].checkpoints, strictness))
             && (!reference::children(run).is_empty() || reference::children(&runs[0]).is_empty())
     }
 

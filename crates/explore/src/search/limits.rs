@@ -42,7 +42,7 @@ impl Search<'_> {
         for request in &runs[0].tolerated {
             self.outcome.lock().hints.insert(format!("the operator keeps repeating {request} without any fault"));
         }
-        let never_ready = evidence::never_ready(&runs[0]);
+        let never_ready = evidence::never_ready(&runs[0].checkpoints, self.runner.rules.strictness);
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         let has_findings = !self.outcome.lock().report.findings.is_empty();
         // A finding can cut the steps short, and a resource that is never ready has its own doubt.

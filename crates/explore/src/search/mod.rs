@@ -258,7 +258,8 @@ impl Search<'_> {
         };
         let symptom = &run.symptoms[0];
         // A resource that becomes ready without a CRD does not need it, so its deletion must not need it either.
-        let is_blocked = matches!(symptom, Symptom::Stuck { object, .. } if never_ready(&run).contains(object));
+        let unready = never_ready(&run.checkpoints, self.runner.rules.strictness);
+        let is_blocked = matches!(symptom, Symptom::Stuck { object, .. } if unready.contains(object));
         let missing_crds = missing_crds(&run).filter(|_| is_blocked);
         let is_finding = match self.options.scope {
             _ if missing_crds.is_some() => false,

@@ -1,10 +1,12 @@
 //! Evaluates a run against several reference runs. Only the values on which the references agree are required.
 
-use super::generated::{Generated, mismatched_copies, misrendered};
+use super::copies::mismatched_copies;
+use super::generated::{Generated, misrendered};
 use super::loss::Losses;
 use super::names::Names;
 use super::view::{View, count, shown};
-use super::{Fields, Id, ORDER, Object, Symptom, differing, is_within, text};
+use super::wording::misworded;
+use super::{Fields, Id, ORDER, Object, Symptom, differing, is_bookkeeping, is_within, text};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -87,9 +89,8 @@ impl Baseline {
     /// Returns the symptoms of a run that went from `before` to `after` while it took `steps`, the worst first.
     pub fn judge(&self, steps: Range<usize>, before: &Checkpoint, after: &Checkpoint) -> Vec<Symptom> {
         let actual = View::new(after, &self.names);
-        let expected: Vec<&View> = self.runs.iter().map(|run| &run[steps.end - 1]).collect();
-        let mut symptoms = compare_objects(&actual, &expected);
-        symptoms.extend(mismatched_copies(&actual, &expected));
+        let expected = self.after(&steps);
+        let mut symptoms = compare_states(&actual, &expected);
         // The references lack the data of an earlier version. They do have the user's deletions.
         let losses = Losses::new(before, after, |_| false);
         let is_kept = |id: &&Id| {
@@ -165,7 +166,7 @@ impl Baseline {
                     |end: usize| self.generated().is_random(end.saturating_sub(1), object, &format!(".{field}"));
                 object.builtin_kind() != "Secret" && value != "\"\"" && is_random(steps.start) && is_random(steps.end)
             }
-            _ => false,
+            _ => may_be_chance(symptom, &actual(), &self.after(steps)),
         }
     }
 
@@ -220,7 +221,7 @@ impl Baseline {
     /// Returns how a state differs from references that are one checkpoint each, the worst first.
     pub fn differences(&self, state: &Checkpoint) -> Vec<Symptom> {
         let expected: Vec<&View> = self.runs.iter().chain(&self.outvoted).flatten().collect();
-        let mut symptoms = compare_objects(&View::new(state, &self.names), &expected);
+        let mut symptoms = compare_states(&View::new(state, &self.names), &expected);
         Symptom::sort(&mut symptoms);
         symptoms
     }
@@ -229,7 +230,9 @@ impl Baseline {
     pub fn compare(&self, run: &Checkpoint) -> Vec<Symptom> {
         let (actual, expected) =
             (View::new(run, &self.names), self.runs.iter().chain(&self.outvoted).flatten().collect::<Vec<_>>());
-        let mut symptoms = compare_objects(&actual, &expected);
+        let mut symptoms = compare_states(&actual, &expected);
+        // The comparison of traces has only the flags of version 0.4.0.
+        symptoms.retain(|symptom| !may_be_chance(symptom, &actual, &expected));
         for (object, actual, expected) in outliers(&actual, &expected, |view| &view.created) {
             if !symptoms.contains(&Symptom::Count { object: object.clone(), actual, expected }) {
                 symptoms.push(Symptom::Created { object, actual, expected });
@@ -253,22 +256,39 @@ impl Baseline {
         masked
     }
 
+    fn after(&self, steps: &Range<usize>) -> Vec<&View> {
+        self.runs.iter().map(|run| &run[steps.end - 1]).collect()
+    }
+
     fn generated(&self) -> Generated<'_> {
         Generated { runs: &self.runs }
     }
-}
-
-/// Returns whether a field is one in which an operator may record its progress.
-fn is_bookkeeping(path: &str) -> bool {
-    is_within(path, ".status") || is_within(path, ".metadata")
 }
 
 fn configuration(fields: &Fields) -> Vec<(&String, &Value)> {
     fields.iter().filter(|(path, _)| !is_bookkeeping(path)).collect()
 }
 
-fn compare_objects(actual: &View, expected: &[&View]) -> Vec<Symptom> {
+/// Returns whether a symptom rests on generated values that no Secret identifies, but only the references' agreement.
+fn may_be_chance(symptom: &Symptom, actual: &View, expected: &[&View]) -> bool {
+    match symptom {
+        Symptom::Mismatch { other, .. } => other.builtin_kind() != "Secret",
+        Symptom::Field { .. } => {
+            misworded(actual, expected).contains(symptom) && !misrendered(actual, expected).contains(symptom)
+        }
+        _ => false,
+    }
+}
+
+/// Returns how a state differs from those of the references. Every oracle compares states here.
+fn compare_states(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let mut symptoms = misrendered(actual, expected);
+    for symptom in misworded(actual, expected) {
+        if !symptoms.iter().any(|known| known.is_same_harm(&symptom)) {
+            symptoms.push(symptom);
+        }
+    }
+    symptoms.extend(mismatched_copies(actual, expected));
     for (object, count, expected) in outliers(actual, expected, |view| &view.counts) {
         symptoms.push(match actual.get(&object, Object::DELETION).and(actual.get(&object, ".metadata.finalizers")) {
             Some(finalizers) if expected == 0 => Symptom::Stuck { object, finalizers: text(finalizers).to_owned() },

@@ -1,9 +1,11 @@
 //! Traces the values of Secrets to the objects from which they were copied.
 
 use super::loss::is_secret_value;
+use super::object::keys;
 use super::{Id, differing, flatten};
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use memchr::memmem;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -30,7 +32,7 @@ pub(super) enum Material {
 
 impl Exact {
     pub(super) fn of(id: &Id, uid: &str, object: &Value) -> Exact {
-        let scalars = flatten(object, |_| false).into_iter().map(|(path, value)| {
+        let scalars = flatten(&keyed(object), |_| false).into_iter().map(|(path, value)| {
             let bytes = match value {
                 Value::String(text) if is_secret_value(id, &path) => STANDARD.decode(text).unwrap_or_default(),
                 Value::String(text) => text.into_bytes(),
@@ -40,6 +42,10 @@ impl Exact {
         });
         let identity = [(".metadata.uid", uid), (".metadata.name", id.name.as_str())];
         Exact(scalars.chain(identity.map(|(path, value)| (path.to_owned(), value.into()))).collect())
+    }
+
+    pub(super) fn bytes(&self, path: &str) -> Option<&[u8]> {
+        self.0.get(path).map(Vec::as_slice)
     }
 
     pub(super) fn text(&self, path: &str) -> Option<&str> {
@@ -93,6 +99,32 @@ impl fmt::Debug for Exact {
     }
 }
 
+/// Returns whether a text contains a value, as it is or in base64, unless the value is too short to decide that.
+pub(super) fn quotes(text: &[u8], value: &[u8]) -> Option<bool> {
+    let contains = |text: &[u8]| {
+        let has = |part: &[u8]| memmem::find(text, part).is_some();
+        // Punctuation is not compared, because a URL or a configuration file escapes it.
+        let has_words = str::from_utf8(value).is_ok() && value.iter().any(u8::is_ascii_alphanumeric);
+        if has_words { value.split(|byte| !byte.is_ascii_alphanumeric()).all(has) } else { has(value) }
+    };
+    let encoded = text.split(|byte| !byte.is_ascii_alphanumeric() && !b"+/".contains(byte));
+    let mut decoded =
+        encoded.filter(|part| part.len() > MIN_QUOTE).filter_map(|part| STANDARD_NO_PAD.decode(part).ok());
+    (value.len() >= MIN_QUOTE).then(|| contains(text) || decoded.any(|part| contains(&part)))
+}
+
+/// Turns lists with keys into maps, so that a scalar has the same path as its compared field.
+fn keyed(value: &Value) -> Value {
+    match value {
+        Value::Object(map) => map.iter().map(|(key, inner)| (key, keyed(inner))).collect(),
+        Value::Array(list) => match keys(list) {
+            Some(keys) => keys.into_iter().zip(list.iter().map(keyed)).collect(),
+            None => list.iter().map(keyed).collect(),
+        },
+        scalar => scalar.clone(),
+    }
+}
+
 fn is_substituted(mut old: &[u8], mut new: &[u8], substitutions: &[Substitution<'_>]) -> bool {
     while old != new {
         let rests = substitutions
@@ -122,6 +154,22 @@ fn certified_addresses(pem: &[u8]) -> Option<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_quote_may_be_encoded() {
+        let binary = [0xff; 9];
+        for (content, value, expected) in [
+            (&b"password1"[..], &b"password1"[..], Some(true)),
+            (b"user:password1", b"password1", Some(true)),
+            (b"user:password2", b"password1", Some(false)),
+            (&binary, &binary, Some(true)),
+            (b"password1", &binary, Some(false)),
+            (b"short", b"short", None),
+        ] {
+            assert_eq!(quotes(content, value), expected);
+            assert_eq!(quotes(format!("auth={}", STANDARD.encode(content)).as_bytes(), value), expected);
+        }
+    }
 
     #[test]
     fn a_certificate_and_its_key_follow_an_address() {

@@ -1,18 +1,17 @@
 //! Follows generated values, such as passwords and checksums. They differ between runs, so the references only show
 //! when they change and where they are quoted.
 
-use super::exact::{MIN_QUOTE, Material};
+use super::exact::{MIN_QUOTE, Material, quotes};
 use super::loss::is_secret_value;
 use super::object::mask;
 use super::view::{View, shown};
 use super::{Id, Object, Symptom, differing, is_within, text};
-use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Stands for a generated value within a longer string.
-const PLACEHOLDER: &str = "<generated>";
+pub(super) const PLACEHOLDER: &str = "<generated>";
 
 /// The history of the generated values in the references.
 pub(super) struct Generated<'a> {
@@ -121,12 +120,11 @@ impl Generated<'_> {
         if is_secret_value(id, path) {
             return is_early(id);
         }
-        let Some(text) = actual.plaintext(id, path).filter(|_| !is_within(path, Object::TEMPLATE)) else {
+        let Some(text) = actual.exact(id, path).filter(|_| !is_within(path, Object::TEMPLATE)) else {
             return false;
         };
         let sources = actual.secret_values().filter(|(secret, ..)| is_early(secret));
-        let mut quotes = sources.filter_map(|(secret, key, _)| actual.plaintext(secret, key));
-        quotes.any(|quote| quote.len() >= MIN_QUOTE && (text.contains(quote) || text == BASE64_STANDARD.encode(quote)))
+        sources.filter_map(|(secret, key, _)| actual.exact(secret, key)).any(|value| quotes(text, value) == Some(true))
     }
 
     /// Returns whether `new` replaces a value that is random after `step`.
@@ -177,38 +175,6 @@ fn follows_configuration(id: &Id, path: &str, before: &View, actual: &View) -> b
         })
 }
 
-/// Finds the random values that a Secret shares with another field in every reference, but not in this run. One may
-/// be a part of the other, as a password is of a URL.
-pub(super) fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
-    let (mut originals, mut symptoms) = (BTreeMap::new(), Vec::new());
-    for (id, path, value) in actual.secret_values() {
-        let values: Option<Vec<&str>> = expected.iter().map(|view| view.get(id, path)?.as_str()).collect();
-        let Some(values) = values.filter(|it| matches!(it[..], [first, second, ..] if first != second)) else {
-            continue;
-        };
-        let (other, _, original) = *originals.entry(values).or_insert((id, path, value));
-        if original != value {
-            symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
-        }
-    }
-    // A status may describe an earlier attempt.
-    let elsewhere = actual.values().filter(|(id, path, _)| !is_secret_value(id, path) && !is_within(path, ".status"));
-    for (id, path, _) in originals.values().copied().chain(elsewhere) {
-        for &(other, source, _) in originals.values() {
-            // Punctuation is not compared, because a URL or a configuration file escapes it.
-            let quotes = |view: &View| {
-                let quote = view.plaintext(other, source).filter(|quote| quote.len() >= MIN_QUOTE)?;
-                let text = view.plaintext(id, path)?;
-                Some(quote.split(|c: char| !c.is_ascii_alphanumeric()).all(|word| text.contains(word)))
-            };
-            if quotes(actual) == Some(false) && expected.iter().all(|view| quotes(view) == Some(true)) {
-                symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
-            }
-        }
-    }
-    symptoms
-}
-
 /// Finds the strings that quote generated values of Secrets, and whose remaining text differs from that of all references.
 pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let [first, others @ ..] = expected else { return Vec::new() };
@@ -228,25 +194,26 @@ pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
         if found.matches(PLACEHOLDER).count() < usual.matches(PLACEHOLDER).count() {
             return None;
         }
-        let show = |value: Value| Some(if is_secret_value(id, path) { mask(&value) } else { value }.to_string());
-        Some(Symptom::Field {
-            object: id.clone(),
-            field: shown(path),
-            actual: show(found.into()),
-            expected: show(usual.into()),
-        })
+        Some(different_text(id, path, found, usual))
     });
     symptoms.collect()
+}
+
+/// Returns the symptom of a text that differs, which is masked if it is the value of a Secret.
+pub(super) fn different_text(id: &Id, path: &str, found: String, usual: String) -> Symptom {
+    let show = |value: Value| Some(if is_secret_value(id, path) { mask(&value) } else { value }.to_string());
+    Symptom::Field { object: id.clone(), field: shown(path), actual: show(found.into()), expected: show(usual.into()) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::{Baseline, Checkpoint, Losses, Rules};
     use super::*;
+    use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::json;
     use std::sync::Arc;
 
-    /// Parses steps, which `>` separates, of `KEY=VALUE` words. They are the data of a Secret, except for `pod` and
+    /// Parses steps, which `>` separates, of `KEY=VALUE` words. They are the data of a Secret, except for `pod`, `env` and
     /// `sum`, which are in a Pod template. `#` is a random word.
     fn run(steps: &str, seed: u8) -> Vec<Checkpoint> {
         let step = |words: &str| {
@@ -258,6 +225,7 @@ mod tests {
                     .replace("KEY", "-----BEGIN EC PRIVATE KEY-----");
                 match key {
                     "pod" => workload["spec"]["template"]["value"] = value.into(),
+                    "env" => workload["spec"]["template"]["env"] = json!([{"name": "A", "value": value}]),
                     "sum" => workload["spec"]["template"]["checksum"] = value.into(),
                     _ => secret["data"][key] = BASE64_STANDARD.encode(value).into(),
                 }
@@ -341,6 +309,7 @@ mod tests {
             ("pw=# conf=#,hunter2", "pw=# conf=#,hunter2", ""),
             ("pw=# conf=#,hunter2", "pw=# conf=#,hunter1", "Secret:data.conf"),
             ("pw=# pod=#,2", "pw=# pod=#,1", "Deployment:spec.template.value"),
+            ("conf=#,hunter2", "conf=#,hunter1", "Secret:data.conf"),
             ("pw=#a conf=#a,#b", "pw=#a conf=#a,#b", ""),
         ] {
             let symptoms =
@@ -368,6 +337,23 @@ mod tests {
                 expected,
                 "{actual}"
             );
+        }
+    }
+
+    #[test]
+    fn copies_are_compared_with_a_new_cluster() {
+        for (value, other, expected) in [
+            ("#a", "#b", 1),
+            ("aaaaaaa%-0000-0000-0000-000000000000", "bbbbbbb%-0000-0000-0000-000000000000", 1),
+            ("#a", "#a", 0),
+        ] {
+            for (source, copy) in [("pw", "copy"), ("pw", "env"), ("pod", "env")] {
+                let state = |copied, seed: u8| {
+                    run(&format!("{source}={value} {copy}={copied}").replace('%', &seed.to_string()), seed)
+                };
+                let baseline = Baseline::new(&[&state(value, 1), &state(value, 2)], None);
+                assert_eq!(baseline.differences(&state(other, 3)[0]).len(), expected, "{source} {copy} {other}");
+            }
         }
     }
 

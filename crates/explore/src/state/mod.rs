@@ -1,6 +1,7 @@
 //! Compares the states of clusters. The simulator's convergence oracle shares [`flatten`] and [`differing`].
 
 mod baseline;
+mod copies;
 mod exact;
 mod generated;
 mod ignore;
@@ -11,6 +12,7 @@ mod order;
 mod readiness;
 mod symptom;
 mod view;
+mod wording;
 
 pub(crate) use baseline::{Baseline, Checkpoint};
 pub use ignore::Ignore;
@@ -55,6 +57,11 @@ pub fn differing<'a, K: Ord, V: PartialEq>(
 ) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> {
     let keys = first.keys().chain(second.keys().filter(|key| !first.contains_key(key)));
     keys.map(|key| (key, first.get(key), second.get(key))).filter(|(_, first, second)| first != second)
+}
+
+/// Returns whether a field is one in which an operator may record its progress.
+fn is_bookkeeping(path: &str) -> bool {
+    is_within(path, ".status") || is_within(path, ".metadata")
 }
 
 /// Returns whether a path is `parent` or lies below it.

@@ -80,6 +80,14 @@ impl View {
         if is_secret_value(id, path) { self.objects.get(id)?.exact.text(path) } else { text }
     }
 
+    /// Returns a string with its UUIDs, times and generated names. It must never be shown.
+    pub fn exact(&self, id: &Id, path: &str) -> Option<&[u8]> {
+        self.get(id, path)?.as_str()?;
+        let exact = self.objects.get(id).and_then(|object| object.exact.bytes(path));
+        // A path with a generated name exists only in the view.
+        exact.or_else(|| self.plaintext(id, path).map(str::as_bytes))
+    }
+
     pub fn secret_values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
         self.values().filter(|(id, path, _)| is_secret_value(id, path))
     }
