@@ -2,7 +2,7 @@
 
 from cluster import MERGE, Cluster, Json, eventually, new, pod
 from fixture import Environment, Release, annotated
-from operations import as_hook, run
+from operations import INVALID, as_hook, run
 from previews import DATABASE, SPEC
 from releases import CLAIM
 
@@ -91,6 +91,17 @@ def test_a_restore_without_trackers_does_not_resolve_the_chart_again(e: Environm
     restore_application(e, release, release.items("Secret"))
     release.wait()
     assert (release.history(), release.settings()["version"]) == (["deployed"], "1.0.0")
+
+
+def test_a_restore_does_not_repeat_a_failed_upgrade(e: Environment) -> None:
+    release = Release(e.cluster, "unfinished", e.allowed.publish("unfinished", "1.0.0"))
+    release.deploy()
+    release.deploy("not a key", chart=e.allowed.publish("unfinished", "2.0.0", as_hook(INVALID, "post-upgrade")))
+    restore_application(e, release, release.items("Secret"))
+    release.wait("had failed before the backup")
+    assert release.history() == ["deployed", "failed"]
+    run(release, "restart")
+    eventually(release.history, ["deployed", "failed", "failed"])
 
 
 def test_no_chart_replaces_a_password_that_was_restored_with_a_volume(e: Environment) -> None:

@@ -175,6 +175,7 @@ impl Step<'_, '_, '_> {
         let history = self.recover().await?;
         let Plan { action, wanted, work } = self.plan(&history, wanted, values, &inputs).await?;
         let Some((command, mut progress)) = work else { return self.accept(history, wanted).await };
+        Box::pin(self.check_saved_failure(&history, &inputs)).await?;
         progress.leftovers = self.read_leftovers(&history).await?;
         progress.leftovers.is_forced = self.request.options.force;
         if action == Action::Upgrade && !self.request.options.skip_hooks {
@@ -366,6 +367,21 @@ impl Step<'_, '_, '_> {
         }
         let message = format!(
             "release {} was restored without its Secrets, and an installation generates new random values; restore the Secrets if the claims in its namespace need them, and restart the workflow",
+            self.request.name
+        );
+        Err(self.fail_until_restart(message, inputs).await?)
+    }
+
+    /// Fails until the user restarts the workflow, if a backup has restored a release with a rollout that had failed. The new
+    /// tracker lacks the [`Failure`] that would have prevented another attempt.
+    async fn check_saved_failure(&self, history: &History, inputs: &str) -> Result<()> {
+        let Writer { fleet, owner, .. } = self.inventory.writer;
+        let has_failed = fleet.journal.restored(owner, &self.context.revision).is_some_and(|saved| saved.has_failed);
+        if !has_failed || history.secrets.is_empty() {
+            return Ok(());
+        }
+        let message = format!(
+            "the rollout had failed before the backup, so release {} stays as it was restored; to try again, edit the Application or restart its workflow",
             self.request.name
         );
         Err(self.fail_until_restart(message, inputs).await?)
