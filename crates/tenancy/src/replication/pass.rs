@@ -274,7 +274,7 @@ impl<'a> Pass<'a> {
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
         let (journal, guard, collector) = (store.journal(&items), shared.keeper.guard(object), &self.collector);
-        let data = Box::pin(Data::among(shared, object, declared.scope, &guard.rules, &desired)).await?;
+        let data = Box::pin(Data::among(shared, object, declared.scope, &guard.rules, collector, &desired)).await?;
         self.totals.has_data |= !data.is_empty();
         let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
         let releaser = releaser_of(principal, &shared.client, false);

@@ -4,6 +4,7 @@
 //! replication and the namespaces of its data are therefore marked, and the restore of either one delays the creation.
 
 use super::record::Store;
+use super::targets::Collector;
 use crate::api::labels::GENERATED_AS;
 use crate::api::replication::{Scope, Stored};
 use crate::index::is_terminating;
@@ -36,12 +37,14 @@ pub(super) struct Data {
 }
 
 impl Data {
-    /// Finds the data among the targets of a replication, and the restores that may still bring it.
+    /// Finds the data among the targets of a replication, and the restores that may still bring it. Fails if a namespace has
+    /// appeared in another tenant since the `collector` rendered for it.
     pub async fn among(
         shared: &Shared,
         parent: &Value,
         scope: Scope,
         rules: &Rules,
+        collector: &Collector<'_>,
         targets: &[Desired],
     ) -> Result<Self, Error> {
         let taken: HashSet<&str> = restore::records(parent, GENERATED_AS).collect();
@@ -65,7 +68,10 @@ impl Data {
         let incomplete: HashSet<_> = targets.iter().filter(is_missed).map(place).collect();
         let provisional = targets.iter().filter(|it| it.is_from_generator() && incomplete.contains(&place(it)));
         objects.extend(provisional.filter_map(|it| Some(Identity::of(&it.object)?.object())));
-        let names: BTreeSet<&str> = targets.iter().map(|it| it.object.namespace()).collect();
+        let mut tenants: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for target in targets {
+            tenants.entry(target.object.namespace()).or_default().insert(&target.tenant);
+        }
         let (saved, arrival) = (SavedTenants::of(parent), Arrival::of(parent));
         let own = restore::pending(parent, GENERATED_AS, shared.now()).map(|restore| restore.until);
         let after_move = restore::pending_after_move(parent, GENERATED_AS, shared.now())
@@ -73,7 +79,7 @@ impl Data {
             .map(|restore| restore.until);
         let (mut namespaces, mut search) = (BTreeMap::new(), Search::new(arrival.clone(), shared.now()));
         // A cluster-scoped target has no namespace, and the keeper reports an invalid name for the one target that has it.
-        for name in names.into_iter().filter(|name| object::names::dns1123_label(name).is_empty()) {
+        for (name, tenants) in tenants.into_iter().filter(|(name, _)| object::names::dns1123_label(name).is_empty()) {
             let is_declared = || {
                 targets
                     .iter()
@@ -81,6 +87,9 @@ impl Data {
                     .any(|id| id.kind.kind == "Namespace" && id.name == name)
             };
             let restoring = match current_namespace(shared, name).await?.filter(|it| !is_terminating(it)) {
+                Some(namespace) if tenants.iter().any(|tenant| collector.is_foreign(&namespace, tenant)) => {
+                    return Err(Error::Stale(format!("Namespace {name}")));
+                }
                 Some(namespace) => {
                     let [own, after_move] = [own, after_move].map(|end| end.filter(|_| !arrival.is_skipped(name)));
                     // A namespace that was restored too has its saved tenant.

@@ -358,13 +358,18 @@ impl<'a> Collector<'a> {
             || self.tenancy.namespace(source.namespace()).is_some_and(is_allowed)
     }
 
-    /// Returns the namespace of a target that was rendered for a tenant, if it belongs to another one. A namespace that the
-    /// spec names is meant for all tenants.
+    /// Returns whether a namespace belongs to another tenant than the one for which a target in it was rendered. A namespace
+    /// that the spec names is meant for all tenants.
+    pub fn is_foreign(&self, namespace: &Value, tenant: &str) -> bool {
+        self.parent.scope == Scope::Tenant
+            && namespace.label(TENANT_LABEL).is_some_and(|owner| !["", tenant].contains(&owner))
+            && !self.spec.is_some_and(|spec| spec.names(namespace.name()))
+    }
+
+    /// Returns the namespace of a target, if the cache shows that it is foreign.
     fn foreign_namespace(&self, object: &Value, turn: &Turn<'_>) -> Option<String> {
-        let id = Identity::of(object).filter(|_| turn.tenant.is_some() && turn.namespace.is_none())?;
-        let namespace = namespace_of(&id);
-        let is_foreign = self.tenancy.tenant_of(namespace).is_some_and(|tenant| tenant != turn.tenant_name);
-        (is_foreign && !self.spec.is_some_and(|spec| spec.names(namespace))).then(|| namespace.to_owned())
+        let namespace = self.tenancy.namespace(namespace_of(&Identity::of(object)?))?;
+        self.is_foreign(&namespace, turn.tenant_name).then(|| namespace.name().to_owned())
     }
 
     async fn block(
