@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn each_version_of_the_format_is_read_and_written() {
-        for fixture in [FIXTURE, SECOND] {
+        for fixture in [FIXTURE, SECOND, include_str!("../fixtures/replay-2-lenient.yaml")] {
             assert_eq!(Replay::parse(fixture.as_bytes()).unwrap().to_yaml().unwrap(), fixture);
         }
     }
