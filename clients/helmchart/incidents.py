@@ -98,7 +98,7 @@ def test_a_restore_does_not_repeat_a_failed_upgrade(e: Environment) -> None:
     release.deploy()
     release.deploy("not a key", chart=e.allowed.publish("unfinished", "2.0.0", as_hook(INVALID, "post-upgrade")))
     restore_application(e, release, release.items("Secret"))
-    release.wait("had failed before the backup")
+    release.wait("an operation that did not succeed")
     assert release.history() == ["deployed", "failed"]
     run(release, "restart")
     eventually(release.history, ["deployed", "failed", "failed"])

@@ -32,8 +32,6 @@ pub struct Revision {
 #[derive(Clone, Debug)]
 pub(crate) struct Restored {
     pub has_succeeded: bool,
-    /// Whether its last rollout had failed.
-    pub has_failed: bool,
     /// The [`Entry::completed_jobs`] of its last rollout.
     pub completed_jobs: Vec<String>,
 }
@@ -64,12 +62,8 @@ impl Revision {
             Record::of(&self.object).0.into_iter().partition(|entry| self.is_before_restore(entry));
         let has_succeeded = |entry: &Entry| entry.outcome() == Some(Outcome::Succeeded);
         let is_repeating = later.iter().all(|entry| entry.cause == Cause::Repetition && !has_succeeded(entry));
-        let last = earlier.last().filter(|_| is_repeating)?;
-        Some(Restored {
-            has_succeeded: earlier.iter().any(has_succeeded),
-            has_failed: last.outcome() == Some(Outcome::Failed),
-            completed_jobs: last.completed_jobs.clone(),
-        })
+        let completed_jobs = earlier.last().filter(|_| is_repeating)?.completed_jobs.clone();
+        Some(Restored { has_succeeded: earlier.iter().any(has_succeeded), completed_jobs })
     }
 
     /// Returns whether a rollout of the revision has succeeded. Its metadata is enough for that.

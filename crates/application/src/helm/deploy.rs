@@ -372,16 +372,15 @@ impl Step<'_, '_, '_> {
         Err(self.fail_until_restart(message, inputs).await?)
     }
 
-    /// Fails until the user restarts the workflow, if a backup has restored a release with a rollout that had failed. The new
+    /// Fails until the user restarts the workflow, if a backup has restored a release whose last operation did not succeed. The new
     /// tracker lacks the [`Failure`] that would have prevented another attempt.
     async fn check_saved_failure(&self, history: &History, inputs: &str) -> Result<()> {
         let Writer { fleet, owner, .. } = self.inventory.writer;
-        let has_failed = fleet.journal.restored(owner, &self.context.revision).is_some_and(|saved| saved.has_failed);
-        if !has_failed || history.secrets.is_empty() {
+        if fleet.journal.restored(owner, &self.context.revision).is_none() || !history.ends_in_failure() {
             return Ok(());
         }
         let message = format!(
-            "the rollout had failed before the backup, so release {} stays as it was restored; to try again, edit the Application or restart its workflow",
+            "release {} was restored after an operation that did not succeed; to try again, edit the Application or restart its workflow",
             self.request.name
         );
         Err(self.fail_until_restart(message, inputs).await?)

@@ -61,6 +61,12 @@ impl History {
         })
     }
 
+    /// Returns whether the last operation has failed or was interrupted, even if a rollback has followed.
+    pub fn ends_in_failure(&self) -> bool {
+        let is_rolled_back = self.latest.as_ref().is_some_and(|latest| latest.description().starts_with("Rollback to"));
+        self.secrets.iter().rev().take(1 + usize::from(is_rolled_back)).any(|it| it.label("status") == Some("failed"))
+    }
+
     /// Returns whether an installation has ever completed.
     pub fn was_deployed(&self) -> bool {
         self.secrets.iter().any(|it| matches!(it.label("status"), Some("deployed" | "superseded" | "uninstalling")))
@@ -170,6 +176,18 @@ mod tests {
         };
         let secrets = statuses.iter().map(|it| yaml(&format!("metadata: {{labels: {{status: {it}}}}}"))).collect();
         History { secrets, latest: statuses.last().map(content) }
+    }
+
+    #[test]
+    fn only_a_successful_upgrade_ends_a_failure() {
+        for (statuses, description, expected) in [
+            (["deployed", "failed"], INTERRUPTED, true),
+            (["failed", "deployed"], "Rollback to 1", true),
+            (["failed", "deployed"], DESCRIPTION, false),
+            (["superseded", "deployed"], "Rollback to 1", false),
+        ] {
+            assert_eq!(history(&statuses, description).ends_in_failure(), expected, "{statuses:?} {description}");
+        }
     }
 
     #[test]
