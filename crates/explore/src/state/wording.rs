@@ -1,5 +1,6 @@
 //! Compares texts with generated words, such as a configuration file that has the only copy of a password.
 
+use super::exact::MIN_QUOTE;
 use super::generated::{PLACEHOLDER, different_text};
 use super::view::View;
 use super::{Symptom, is_bookkeeping};
@@ -15,7 +16,7 @@ pub(super) fn misworded(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let symptoms = actual.values().filter(|(_, path, _)| !is_bookkeeping(path)).filter_map(|(id, path, _)| {
         let texts: Vec<&str> = expected.iter().map(|view| view.plaintext(id, path)).collect::<Option<_>>()?;
         let usual = outline(&texts)?;
-        let found = tokens(actual.plaintext(id, path)?);
+        let found = tokens(actual.plaintext(id, path)?, &stems(&texts));
         if fits(&found, &usual) {
             return None;
         }
@@ -28,8 +29,27 @@ pub(super) fn misworded(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     symptoms.collect()
 }
 
-fn tokens(text: &str) -> Vec<&str> {
-    TOKEN.iter().flat_map(|token| token.find_iter(text)).map(|token| token.as_str()).collect()
+/// Splits a text into words and separators. Each of the `stems` is a word of its own.
+fn tokens<'a>(text: &'a str, stems: &[&str]) -> Vec<&'a str> {
+    let split = |word: &'a str| {
+        let length = stems.iter().filter(|stem| word.starts_with(**stem)).map(|stem| stem.len()).max();
+        <[&str; 2]>::from(word.split_at(length.unwrap_or(0)))
+    };
+    let words = TOKEN.iter().flat_map(|token| token.find_iter(text));
+    words.flat_map(|word| split(word.as_str())).filter(|part| !part.is_empty()).collect()
+}
+
+/// Returns the beginnings on which generated words agree in all texts, such as the bucket before a random path. They end with
+/// a slash or a colon, which cannot separate words everywhere, because base64 and fingerprints contain them.
+fn stems<'a>(texts: &[&'a str]) -> Vec<&'a str> {
+    let all = Vec::from_iter(texts.iter().map(|text| tokens(text, &[])));
+    let stem = |(index, word): (usize, &&'a str)| {
+        let others = || all.iter().map(|words| words.get(index).copied().unwrap_or_default());
+        let mut beginnings = word.rmatch_indices(['/', ':']).map(|(end, _)| &word[..=end]);
+        let stem = beginnings.find(|stem| others().all(|other| other.starts_with(stem)))?;
+        (stem.len() >= MIN_QUOTE && !stem.contains('\n') && others().any(|other| other != *word)).then_some(stem)
+    };
+    all.first().into_iter().flatten().enumerate().filter_map(stem).collect()
 }
 
 /// Returns the tokens of texts that differ only in generated words, with a placeholder for each of those.
@@ -37,10 +57,11 @@ fn outline<'a>(texts: &[&'a str]) -> Option<Vec<&'a str>> {
     if texts.iter().all(|text| *text == texts[0]) {
         return None;
     }
-    let first = tokens(texts[0]);
+    let stems = stems(texts);
+    let first = tokens(texts[0], &stems);
     let mut outline = first.clone();
     for text in &texts[1..] {
-        let other = Some(tokens(text)).filter(|other| other.len() == first.len())?;
+        let other = Some(tokens(text, &stems)).filter(|other| other.len() == first.len())?;
         for (index, token) in other.iter().enumerate().filter(|(index, token)| first[*index] != **token) {
             // If the order is random, the other words are in the same place only by chance.
             if first.contains(token) {
@@ -85,10 +106,14 @@ mod tests {
             (files, "pass x3\ntls off\nlevel info", false),
             (files, "pass x3", false),
             (["pass a1,b1", "pass a2,b2"], "pass a3b3", true),
+            (["s3://new/db/x1", "s3://new/db/x2"], "s3://new/db/x/3", true),
+            (["s3://new/db/x1", "s3://new/db/x2"], "s3://old/db/x3", false),
+            (["a/x1", "a/x2"], "bx3", true),
             (["aa,bb,cc", "aa,cc,bb"], "bb,aa,cc", true),
             ([&pem("AA\nx1"), &pem("AA\nx2")], &pem("AB\nx3\n=="), true),
         ] {
-            assert_eq!(outline(&references).is_none_or(|usual| fits(&tokens(actual), &usual)), expected, "{actual}");
+            let found = tokens(actual, &stems(&references));
+            assert_eq!(outline(&references).is_none_or(|usual| fits(&found, &usual)), expected, "{actual}");
         }
     }
 }
