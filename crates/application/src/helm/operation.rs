@@ -66,7 +66,9 @@ impl Operation {
         progress: Progress,
     ) -> Result<Self> {
         let (owner, listener) = (inventory.writer.owner.to_owned(), inventory.writer.fleet.listener.get().cloned());
-        let namespace = inventory.writer.home().to_owned();
+        let home = inventory.writer.home();
+        let party =
+            inventory.writer.fleet.tenant_of(home).map_or_else(|| home.to_owned(), |it| format!("tenant/{}", it.name));
         let (progress, (sender, receiver)) = (Arc::new(Mutex::new(progress)), mpsc::unbounded_channel());
         let relay = Relay {
             target: inventory.target.clone(),
@@ -78,7 +80,7 @@ impl Operation {
         };
         let mut task = JoinSet::new();
         task.spawn(async move {
-            let outcome = relay.run(&settings, &command, &namespace).await;
+            let outcome = relay.run(&settings, &command, &party).await;
             relay.progress.lock().outcome =
                 Some(outcome.map_or_else(|error| Outcome::Failed(error.to_string()), |()| Outcome::Succeeded));
             (relay.wake)();
@@ -136,8 +138,8 @@ impl Operation {
 }
 
 impl Relay {
-    async fn run(&self, settings: &Settings, command: &Command, namespace: &str) -> Result<()> {
-        let slot = settings.slot(namespace).await;
+    async fn run(&self, settings: &Settings, command: &Command, party: &str) -> Result<()> {
+        let slot = settings.slot(party).await;
         self.progress.lock().has_started = true;
         if self.is_frozen().await {
             return Err(format!("cluster {} does not respond", self.target.cluster).into());

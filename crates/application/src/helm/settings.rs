@@ -16,7 +16,7 @@ pub(super) type Slot = [OwnedSemaphorePermit; 2];
 
 static SETTINGS: RwLock<Option<Settings>> = RwLock::new(None);
 static SLOTS: OnceLock<Arc<Semaphore>> = OnceLock::new();
-static NAMESPACE_SLOTS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
+static PARTY_SLOTS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
 
 /// How Helm is run.
 #[derive(Clone, Debug)]
@@ -63,16 +63,16 @@ impl Settings {
         })
     }
 
-    /// Waits until an Application in a namespace may start an operation. One namespace gets at most half of the slots,
+    /// Waits until a tenant, or a namespace outside tenants, may start an operation. One such `party` gets at most half of the slots,
     /// because a hook can keep its slot for minutes. The semaphores are never closed, so there always is a slot.
-    pub(super) async fn slot(&self, namespace: &str) -> Option<Slot> {
+    pub(super) async fn slot(&self, party: &str) -> Option<Slot> {
         let all = SLOTS.get_or_init(|| Arc::new(Semaphore::new(self.concurrency))).clone();
         let own = {
-            let mut known = NAMESPACE_SLOTS.lock();
+            let mut known = PARTY_SLOTS.lock();
             known.retain(|_, slots| slots.strong_count() > 0);
-            let own = known.get(namespace).and_then(Weak::upgrade);
+            let own = known.get(party).and_then(Weak::upgrade);
             let own = own.unwrap_or_else(|| Arc::new(Semaphore::new(self.concurrency.div_ceil(2))));
-            known.insert(namespace.to_owned(), Arc::downgrade(&own));
+            known.insert(party.to_owned(), Arc::downgrade(&own));
             own
         };
         Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?])

@@ -24,7 +24,7 @@ pub struct Args {
     #[arg(long, value_name = "QUANTITY", default_value = "512Mi", value_parser = memory, env = "STANCHION_HELM_MEMORY_LIMIT")]
     helm_memory_limit: u64,
 
-    /// Number of Helm operations that run at a time; one namespace gets at most half of them
+    /// Number of Helm operations that run at a time; one tenant or namespace gets at most half of them
     #[arg(long, value_name = "NUMBER", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..), env = "STANCHION_HELM_CONCURRENCY")]
     helm_concurrency: u16,
 }
