@@ -137,7 +137,9 @@ impl Pass<'_> {
             trackers.current.iter().chain(&trackers.root).flat_map(|it| &it.entries).map(Entry::key).collect();
         let awaits_prune = |tracker: &Tracker| data(tracker, None, rules).any(|entry| !present.contains(&entry.key()));
         let active = trackers.history.iter().filter(|it| !it.is_archived() && !it.is_deleting());
-        let legacy = active.filter(|tracker| keeps_legacy || awaits_prune(tracker));
+        // A rollout may not have reached the Jobs and the releases of the version before it.
+        let is_unreplaced = |tracker: &Tracker| !has_succeeded && is_needed(tracker, rules);
+        let legacy = active.filter(|tracker| keeps_legacy || awaits_prune(tracker) || is_unreplaced(tracker));
         let stored =
             Vec::from_iter(trackers.current.iter().chain(&trackers.root).chain(legacy).filter(|it| it.is_stored()));
         let is_pinned = rollback_target(self.application).is_some() || !revision.publish_version.is_empty();

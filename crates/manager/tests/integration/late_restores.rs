@@ -262,6 +262,16 @@ async fn a_job_before_an_approval_runs_again_only_if_it_had_not_completed() {
         }
         outwait().await;
         assert_eq!(new.find("Pod", "default", "migrate").await.is_none(), phase == "Succeeded");
+
+        // A version that has not reached the Pod yet waits for its records too.
+        let gated = steps.replace("steps: [", "steps: [{name: first, type: suspend}, ");
+        old.apply(&application("default", "app", pod).replacen("spec: {", &gated, 1)).await;
+        settle().await;
+        let early = Fixture::new().await;
+        restore(&early, &old.find(APPLICATION, "default", "app").await.unwrap()).await;
+        settle().await;
+        let waiting = early.find(APPLICATION, "default", "app").await.unwrap();
+        assert_eq!(waiting.str_at(&["status", "status"]), Some("starting"));
     }
 }
 
