@@ -2,7 +2,6 @@
 
 use super::departures::{has_departed, has_moved, standing};
 use super::dependencies::{Gate, Progress};
-use super::failures::Unrenderable;
 use super::inventory::{Inventory, Limits, key};
 use super::pass::{Inputs, Pass, Stop, Totals};
 use super::record::{PARENTS_AT_ONCE, Store, is_current, read_inventory, set_finalizer, write_status};
@@ -12,6 +11,7 @@ use crate::api::replication::Stored;
 use crate::api::resources::{Metadata, condition};
 use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
+use crate::resources::Unrenderable;
 use crate::resources::identity::Account;
 use crate::resources::inventory::{declaring_block, late_orphans};
 use crate::resources::principal::{Principal, client_of, principal_of, releaser_of};

@@ -3,7 +3,7 @@
 //! A tenant owner can make a dependency fail, so waiting never delays the revocation of access.
 
 use super::departures::has_tenant;
-use super::failures::{Failures, Unrenderable};
+use super::failures::Failures;
 use super::inventory::Inventory;
 use super::targets::NO_TENANT;
 use super::{Replication, Scope, depends_on};
@@ -11,6 +11,7 @@ use crate::api::metadata::Uid;
 use crate::api::replication::{Spec, Stored};
 use crate::api::subject::RBAC;
 use crate::index::Tenancy;
+use crate::resources::Unrenderable;
 use crate::resources::block::selector;
 use crate::resources::inventory::declaring_block;
 use crate::shared::Shared;

@@ -7,16 +7,6 @@ use std::collections::HashSet;
 /// How many failures the Ready condition describes.
 const REPORTED: usize = 5;
 
-/// The reason why a block, or a whole replication, cannot be rendered.
-#[derive(Debug)]
-pub(crate) struct Unrenderable(pub String);
-
-impl From<String> for Unrenderable {
-    fn from(message: String) -> Self {
-        Unrenderable(message)
-    }
-}
-
 /// Rendering failures. Nothing is applied or pruned where they occurred.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct Failures {

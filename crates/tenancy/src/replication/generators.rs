@@ -40,7 +40,8 @@ impl Rendering<'_> {
         let can_preserve = self.block.condition.is_some() || !self.block.context.is_empty();
         if self.lacks_policy || can_preserve && targets.iter().any(|target| has_values(&target.object)) {
             // A password can be derived from the time, whereas a timestamp in a ConfigMap alone is not data.
-            let has_secret = targets.iter().any(|target| target.object.str_at(&["kind"]) == Some("Secret"));
+            let has_secret =
+                targets.iter().filter_map(|it| Identity::of(&it.object)).any(|id| id.kind.kind == "Secret");
             let delay = if has_secret && self.block.condition.is_some() { LATER } else { Duration::ZERO };
             for (target, again) in targets.iter_mut().zip(self.render(context, delay)?) {
                 if self.lacks_policy && *target != again {

@@ -3,7 +3,6 @@
 //! A replication that fits its status needs one batch. A paged one has small batches, and serves the namespaces that are
 //! requested meanwhile between them.
 
-use super::failures::Unrenderable;
 use super::inventory::key;
 use super::record::Store;
 use super::restores::{Data, has_foreign_values};
@@ -12,6 +11,7 @@ use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
 use super::{Replication, Scope, is_global, spare};
 use crate::api::metadata::Uid;
 use crate::api::replication::Stored;
+use crate::resources::Unrenderable;
 use crate::resources::boundary::declares;
 use crate::resources::inventory::without_deleted_namespaces;
 use crate::resources::principal::{Principal, client_of, releaser_of};

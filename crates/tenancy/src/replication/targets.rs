@@ -1,14 +1,15 @@
 //! Everything that a TenantResource or GlobalTenantResource declares, rendered.
 
 use super::dependencies::{Gate, Wait, stamp};
-use super::failures::{Failures, Unrenderable};
+use super::failures::Failures;
 use super::generators::Rendering;
 use super::{Replication, Scope};
 use crate::api::labels::{ENDS_WITH_PERMIT, FORMER_TENANT};
 use crate::api::replication::Spec;
 use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
+use crate::resources::Unrenderable;
 use crate::resources::block::{Block, Reference};
-use crate::resources::load::{Loader, redactor_of};
+use crate::resources::load::{Loader, redactor_of, version_of};
 use crate::resources::principal::{client_of, principal_of};
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
 use crate::resources::{boundary, inventory};
@@ -468,7 +469,7 @@ impl<'a> Collector<'a> {
         block: &Block,
         context: &'c Map,
         target: &Value,
-    ) -> Result<Option<&'c str>, String> {
+    ) -> Result<Option<&'c str>, Unrenderable> {
         let key = |object| Identity::of(object).map(|id| id.object());
         let mut all = context.values().filter_map(Value::as_array).flatten();
         let Some(seen) = all.find(|it| it.name() == target.name() && key(it) == key(target)) else {
@@ -476,7 +477,7 @@ impl<'a> Collector<'a> {
         };
         let is_lasting =
             block.condition.is_some() || [seen, target].iter().any(|it| it.annotation(GENERATED).is_some());
-        Ok(is_lasting.then(|| seen.meta_str("resourceVersion")))
+        Ok(is_lasting.then(|| version_of(seen)))
     }
 
     /// Puts an object into a namespace that its parent may write to.

@@ -1,5 +1,6 @@
 //! Loading the objects that references name, as the identity that works for a parent.
 
+use super::Unrenderable;
 use super::block::Reference;
 use super::render::sanitise;
 use client::{Client, Error, ListParams};
@@ -133,7 +134,7 @@ impl Loader {
             }
             let kind = Kind::new(&query.api_version, &query.kind);
             let (namespace, name) = (query.namespace.as_str().into(), query.name.as_str().into());
-            let version = objects.first().map_or("", |o| o.meta_str("resourceVersion")).to_owned();
+            let version = objects.first().map_or("", version_of).to_owned();
             self.seen.insert(Identity { kind, namespace, name }.object(), version);
         }
         for object in &mut objects {
@@ -177,7 +178,7 @@ impl Loader {
     }
 
     /// Returns whether an object was absent when a reference looked for it. One that a selector excludes was not looked for.
-    pub(crate) async fn has_missed(&self, object: &Value) -> Result<bool, String> {
+    pub(crate) async fn has_missed(&self, object: &Value) -> Result<bool, Unrenderable> {
         if let Some(version) = self.seen(object) {
             return Ok(version.is_empty());
         }
@@ -210,6 +211,11 @@ impl Loader {
         let resource = self.client.resource_of(text("apiVersion"), text("kind")).await.map_err(|e| self.failed(&e))?;
         Ok(resource.map(|r| r.namespaced))
     }
+}
+
+/// Returns the version at which an object was loaded.
+pub(crate) fn version_of(object: &Value) -> &str {
+    object.meta_str("resourceVersion")
 }
 
 /// A selector in the form that requests have.

@@ -14,6 +14,16 @@ pub(crate) mod territory;
 use object::{Map, Value, map};
 use runtime::status::{Condition, with_conditions};
 
+/// The reason why a block, or a whole replication, cannot be rendered.
+#[derive(Debug)]
+pub(crate) struct Unrenderable(pub String);
+
+impl From<String> for Unrenderable {
+    fn from(message: String) -> Self {
+        Unrenderable(message)
+    }
+}
+
 /// Returns the status field `conditions` of an object, with some conditions replaced.
 pub(crate) fn conditions(object: &Value, changed: &[Condition], generation: i64, now: jiff::Timestamp) -> Map {
     map! { "conditions" => with_conditions(object.at(&["status", "conditions"]), changed, generation, now) }

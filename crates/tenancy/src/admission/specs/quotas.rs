@@ -48,7 +48,7 @@ pub(super) fn validate_rules(shared: &Shared, request: &Request<'_>, tenant: &Va
 
 /// Returns whether a GlobalResourceQuota has the limits that its Tenant declares. They have been checked there.
 pub(super) fn is_declared(shared: &Shared, quota: &Value) -> bool {
-    let limits = QuotaSpec::stored(quota.sub("spec").sub("quota")).limits();
+    let Ok(limits) = GlobalQuotaSpec::of(quota).map(|spec| spec.quota.limits()) else { return false };
     let owner = OwnerReference::of(quota).find(|owner| owner.kind == "Tenant");
     owner.and_then(|owner| shared.tenancy.tenant(owner.name)).is_some_and(|tenant| {
         of_rules(&tenant).iter().any(|rule| rule.object_name == quota.name() && rule.quota.limits() == limits)
