@@ -97,6 +97,14 @@ impl Writer<'_> {
         self.owner.split_once('/').unwrap_or_default().0
     }
 
+    /// Returns whose share of the manager's capacity the Application uses: its tenant's, or else its namespace's.
+    pub(crate) fn party(&self) -> String {
+        match self.fleet.tenant_of(self.home()) {
+            Some(tenant) => format!("tenant/{}", tenant.name),
+            None => format!("namespace/{}", self.home()),
+        }
+    }
+
     /// Returns whether clean-up must leave an object alone, because the tenancy controllers have protected it since.
     pub(crate) fn is_off_limits(&self, live: &Value) -> bool {
         let labels = live.labels();

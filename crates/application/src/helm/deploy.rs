@@ -629,14 +629,15 @@ impl Step<'_, '_, '_> {
     async fn download(&self, recorded: Option<&Deployed>) -> Result<Arc<Chart>> {
         let Inventory { writer, target, .. } = &self.inventory;
         writer.check_egress()?;
-        if !runtime::internal::release_worker(&format!("namespace/{}", writer.home())) {
+        if !runtime::internal::release_worker(&writer.party()) {
             return Err(Error::Busy);
         }
         let hub = writer.fleet.client_as("", writer.actor)?;
         let credentials = auth::load(&hub, &self.request, &self.context.app_namespace).await?;
         let version = recorded.map_or(&self.request.version, |recorded| &recorded.chart_version).clone();
         let digest = recorded.map(|recorded| recorded.chart_digest.as_str()).filter(|digest| !digest.is_empty());
-        let chart = download::chart(&Request { version, ..self.request.clone() }, &credentials, digest).await;
+        let request = Request { version, ..self.request.clone() };
+        let chart = download::chart(&request, &credentials, digest, &writer.party()).await;
         if let Err(error @ download::Error::Outage { retry_after: Some(wait), .. }) = &chart {
             let (now, wait) = (clock::now(), MAX_DELAY.min(*wait));
             let until = now.checked_add(wait).unwrap_or(now);

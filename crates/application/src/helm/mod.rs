@@ -36,6 +36,7 @@ mod request;
 mod rollback;
 mod settings;
 mod siblings;
+mod slots;
 mod sources;
 mod substitute;
 mod tracked;

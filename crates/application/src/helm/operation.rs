@@ -28,7 +28,8 @@ use super::gateway::Exchange;
 use super::inventory::{Inventory, Role};
 use super::process;
 use super::progress::{Outcome, Progress};
-use super::settings::{Settings, Slot};
+use super::settings::Settings;
+use super::slots::Slot;
 use super::tracked::Target;
 
 /// A reconciliation goes on when Helm has sent nothing for this long.
@@ -66,9 +67,7 @@ impl Operation {
         progress: Progress,
     ) -> Result<Self> {
         let (owner, listener) = (inventory.writer.owner.to_owned(), inventory.writer.fleet.listener.get().cloned());
-        let home = inventory.writer.home();
-        let party =
-            inventory.writer.fleet.tenant_of(home).map_or_else(|| home.to_owned(), |it| format!("tenant/{}", it.name));
+        let party = inventory.writer.party();
         let (progress, (sender, receiver)) = (Arc::new(Mutex::new(progress)), mpsc::unbounded_channel());
         let relay = Relay {
             target: inventory.target.clone(),
@@ -116,7 +115,7 @@ impl Operation {
         let mut is_open = waits || !requests.is_empty();
         if is_open {
             // A turn is short, so it may occupy the worker if too many reconciliations are waiting.
-            _ = runtime::internal::release_worker(&format!("namespace/{}", inventory.writer.home()));
+            _ = runtime::internal::release_worker(&inventory.writer.party());
         }
         loop {
             tokio::select! {
@@ -151,11 +150,11 @@ impl Relay {
     }
 
     /// Holds the slot unless the cluster freezes. Helm is not killed then, because its hooks would have to run again.
-    async fn occupy(&self, mut slot: Option<Slot>) -> Infallible {
+    async fn occupy(&self, mut slot: Slot) -> Infallible {
         loop {
             sleep(PROBE).await;
             if self.is_frozen().await {
-                drop(slot.take());
+                slot.clear();
             }
         }
     }

@@ -299,7 +299,7 @@ impl Previewer<'_> {
         let credentials = self.credentials(request, context).await?;
         let version = recorded.map_or(&request.version, |recorded| &recorded.chart_version).clone();
         let digest = recorded.map(|recorded| recorded.chart_digest.as_str()).filter(|digest| !digest.is_empty());
-        Ok(download::chart(&Request { version, ..request.clone() }, &credentials, digest).await?)
+        Ok(download::chart(&Request { version, ..request.clone() }, &credentials, digest, "preview").await?)
     }
 
     /// Users preview files that they have not reviewed yet. Such a file must not send a Secret to a host of its choice.

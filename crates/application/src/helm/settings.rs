@@ -1,22 +1,16 @@
 //! The location of the `helm` program and the limits on its use. They belong to the process.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use parking_lot::RwLock;
 
 use super::error::Result;
+use super::slots::{Slot, Slots};
 use super::substitute;
 
-/// The right to run one Helm process.
-pub(super) type Slot = [OwnedSemaphorePermit; 2];
-
 static SETTINGS: RwLock<Option<Settings>> = RwLock::new(None);
-static SLOTS: OnceLock<Arc<Semaphore>> = OnceLock::new();
-static PARTY_SLOTS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
+static SLOTS: Slots = Slots::new();
 
 /// How Helm is run.
 #[derive(Clone, Debug)]
@@ -63,19 +57,9 @@ impl Settings {
         })
     }
 
-    /// Waits until a tenant, or a namespace outside tenants, may start an operation. One such `party` gets at most half of the slots,
-    /// because a hook can keep its slot for minutes. The semaphores are never closed, so there always is a slot.
-    pub(super) async fn slot(&self, party: &str) -> Option<Slot> {
-        let all = SLOTS.get_or_init(|| Arc::new(Semaphore::new(self.concurrency))).clone();
-        let own = {
-            let mut known = PARTY_SLOTS.lock();
-            known.retain(|_, slots| slots.strong_count() > 0);
-            let own = known.get(party).and_then(Weak::upgrade);
-            let own = own.unwrap_or_else(|| Arc::new(Semaphore::new(self.concurrency.div_ceil(2))));
-            known.insert(party.to_owned(), Arc::downgrade(&own));
-            own
-        };
-        Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?])
+    /// Waits until a party may start an operation. It gets at most half of the slots, because a hook can keep one for minutes.
+    pub(super) async fn slot(&self, party: &str) -> Slot {
+        SLOTS.acquire(&[(party, self.concurrency.div_ceil(2)), ("all", self.concurrency)]).await
     }
 }
 

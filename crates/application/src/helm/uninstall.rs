@@ -174,7 +174,7 @@ async fn uninstall(
             "Waiting for the delete hooks of release {name}; to skip them, annotate the Application with {SKIP_HOOKS}=true."
         )));
     }
-    if !runtime::internal::release_worker(&format!("namespace/{}", writer.home())) {
+    if !runtime::internal::release_worker(&writer.party()) {
         return Err(Error::Busy);
     }
     let (settings, progress) =

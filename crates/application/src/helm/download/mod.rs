@@ -9,7 +9,6 @@ mod fetch;
 mod index;
 mod oci;
 mod repository;
-mod slots;
 #[cfg(test)]
 mod tests;
 
@@ -23,26 +22,41 @@ use self::error::Result;
 use super::archive::Chart;
 use super::auth::Credentials;
 use super::request::{Location, Request};
+use super::slots::Slots;
 use super::substitute;
 
 /// The largest chart archive, in bytes.
 const MAX_ARCHIVE: usize = 20 << 20;
+/// The most concurrent downloads, each of which may hold a large index in memory.
+const MAX_DOWNLOADS: usize = 6;
+/// A host that does not respond can occupy only this many slots.
+const PER_HOST: usize = 2;
+
+static SLOTS: Slots = Slots::new();
 
 /// Returns the chart that a request names. With the `digest` of its archive, a cached chart needs no request, and a
 /// different chart is an error.
-pub(super) async fn chart(request: &Request, credentials: &Credentials, digest: Option<&str>) -> Result<Arc<Chart>> {
+pub(super) async fn chart(
+    request: &Request,
+    credentials: &Credentials,
+    digest: Option<&str>,
+    party: &str,
+) -> Result<Arc<Chart>> {
     let (scope, requested) = (Scope::new(&request.location, credentials), Instant::now());
     let cached = || digest.and_then(|digest| scope.chart(digest));
     if let Some(chart) = cached() {
         return Ok(chart);
     }
+    // A party waits for its own share before it holds anything that others need, including the source.
+    let host = format!("host/{}", host_of(&request.location));
+    let _share = SLOTS.acquire(&[(&format!("{party}/{host}"), PER_HOST), (party, MAX_DOWNLOADS / 2)]).await;
     let source = scope.source(&request.version);
     let mut source = source.lock().await;
     if let Some(chart) = cached() {
         return Ok(chart);
     }
     source.check_outage(requested)?;
-    let _slot = slots::acquire(&request.location).await;
+    let _slot = SLOTS.acquire(&[(&host, PER_HOST), ("all", MAX_DOWNLOADS)]).await;
     let mut download = Download { scope: &scope, known: &mut source.known, digest };
     let outcome = match &request.location {
         _ if let Some(model) = substitute::configured() => download.store(model.archive.clone()),
@@ -58,6 +72,14 @@ pub(super) async fn chart(request: &Request, credentials: &Credentials, digest: 
         ))),
         _ => Ok(chart),
     }
+}
+
+fn host_of(location: &Location) -> String {
+    let host = match location {
+        Location::Archive(url) | Location::Repository { url, .. } => url.split(['/', '?']).nth(2),
+        Location::Registry(reference) => reference.split('/').next(),
+    };
+    host.unwrap_or_default().to_ascii_lowercase()
 }
 
 /// One attempt to get a chart.

@@ -52,7 +52,7 @@ impl Repository {
 
     async fn digest(&self, password: &str, recorded: Option<&str>) -> Result<String> {
         let credentials = Credentials { authorization: Some(password.to_owned()), ..Credentials::default() };
-        Ok(chart(&self.request, &credentials, recorded).await?.digest.clone())
+        Ok(chart(&self.request, &credentials, recorded, "tenant/oil").await?.digest.clone())
     }
 
     fn take_log(&self) -> Vec<String> {
@@ -120,7 +120,7 @@ async fn a_recorded_chart_is_pulled_by_its_digest_whatever_its_tag() {
     let (request, digest) =
         (Request { location, ..repository.request.clone() }, sha256(&repository.state.lock().archive));
     let credentials = Credentials { is_plain_http: true, ..Credentials::default() };
-    assert_eq!(chart(&request, &credentials, Some(&digest)).await.unwrap().digest, digest);
+    assert_eq!(chart(&request, &credentials, Some(&digest), "tenant/oil").await.unwrap().digest, digest);
     assert_eq!(repository.take_log(), [format!("/v2/a/blobs/sha256:{digest} 200")]);
 }
 
@@ -138,4 +138,20 @@ async fn no_request_is_sent_until_the_delay_of_the_server_has_passed() {
     tokio::time::advance(Duration::from_secs(601)).await;
     tokio::time::resume();
     assert!(repository.digest("right", None).await.is_ok());
+}
+
+#[tokio::test]
+async fn the_silent_hosts_of_one_tenant_do_not_delay_another() {
+    let repository = Repository::start("shared").await;
+    let silent = [(); MAX_DOWNLOADS].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let locations = silent.iter().map(|host| Location::Archive(format!("http://{}/a.tgz", host.local_addr().unwrap())));
+    let mut requests = Vec::from_iter(locations.map(|location| Request { location, ..repository.request.clone() }));
+    requests.push(repository.request.clone());
+    let credentials = Credentials::default();
+    let stuck = requests.iter().map(|request| Box::pin(chart(request, &credentials, None, "tenant/gas")));
+    tokio::select! {
+        biased;
+        _ = futures_util::future::select_all(stuck) => panic!("a download of the first tenant ended first"),
+        other = chart(&repository.request, &credentials, None, "tenant/oil") => assert!(other.is_ok()),
+    }
 }

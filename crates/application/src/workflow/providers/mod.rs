@@ -183,8 +183,7 @@ impl Session<'_, '_, '_> {
     pub(super) fn begin_egress(&self) -> Result<()> {
         self.writer.check_egress()?;
         self.writer.fleet.journal.forget_copies(self.writer.owner);
-        let group = format!("namespace/{}", self.context.app_namespace);
-        if runtime::internal::release_worker(&group) { Ok(()) } else { Err(Error::Busy) }
+        if runtime::internal::release_worker(&self.writer.party()) { Ok(()) } else { Err(Error::Busy) }
     }
 
     /// Executes a call and returns its result; null if it has none.
