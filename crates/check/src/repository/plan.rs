@@ -32,6 +32,8 @@ pub(super) struct Plan {
     pub kustomizations: BTreeMap<PathBuf, Value>,
     /// The other files, as the kustomizations name them.
     pub files: BTreeSet<PathBuf>,
+    /// The kustomization files of the bases and components, as they are named.
+    pub bases: BTreeSet<PathBuf>,
     /// The canonical paths of all files, kustomizations included.
     pub inputs: HashSet<PathBuf>,
     pub layers: Layers,
@@ -213,6 +215,7 @@ impl<'a> Planner<'a> {
                 self.depth += 1;
                 self.visit(&base);
                 self.depth -= 1;
+                self.plan.bases.extend(kustomization_file(&path));
                 path = base;
             }
             // A Helm post-renderer writes the chart's output to a file, and then runs kustomize.

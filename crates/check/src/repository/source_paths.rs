@@ -139,12 +139,8 @@ pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) -> BT
 /// Returns whether a path is a source's root or in a submodule, and an existing path that differs in one similar name.
 fn inspect(top: &Path, written: &str) -> (bool, Option<String>) {
     let path = paths::clean(Path::new(written.trim_start_matches('/')));
-    let modules = std::fs::read_to_string(top.join(".gitmodules")).unwrap_or_default();
     let is_external = path.as_os_str().is_empty()
-        || modules
-            .lines()
-            .filter_map(|line| line.trim().strip_prefix("path = "))
-            .any(|module| path.starts_with(module));
+        || super::work_tree::submodules(top).iter().any(|submodule| top.join(&path).starts_with(submodule));
     let similar = path.ancestors().filter(|part| !top.join(part).exists()).last().and_then(|absent| {
         let siblings = std::fs::read_dir(top.join(absent.parent()?)).ok()?.flatten();
         let siblings: Vec<String> = siblings.filter_map(|entry| entry.file_name().into_string().ok()).collect();

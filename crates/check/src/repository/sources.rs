@@ -399,13 +399,16 @@ impl<'a> Declared<'a> {
             self.build.opaque(Opaque::Transformer, vec![file]);
         }
         let label = format!("built for Kustomization {} in {}", flux.manifest.name(), flux.manifest.file());
-        let undecodable =
-            "failed to decode Kubernetes YAML: Flux reads every YAML file in its path; list this one in .sourceignore";
-        let left_out =
-            "the build needs this file, but .sourceignore, spec.ignore or Flux's default leaves it out of the source";
-        let ignored = overlay.plan.files.iter().find(|file| ignore.excludes(file));
-        let faults =
-            scan.undecodable.iter().map(|file| (file, undecodable)).chain(ignored.map(|file| (file, left_out)));
+        let undecodable = "failed to decode Kubernetes YAML: Flux reads every YAML file in its path; correct this one, \
+                           or list it in .sourceignore if it is not a manifest";
+        let named = ignore.root.join(paths::within(flux.path()));
+        let mut needed = std::iter::once(&named).chain(&overlay.plan.bases).chain(&overlay.plan.files);
+        let omitted = needed.find_map(|path| {
+            let noun = if path.is_dir() { "directory" } else { "file" };
+            Some((path, format!("the build needs this {noun}, but {}", ignore.omission(path)?)))
+        });
+        let omitted = omitted.iter().map(|(path, text)| (*path, text.as_str()));
+        let faults = scan.undecodable.iter().map(|file| (file, undecodable)).chain(omitted);
         let unserved = "Flux applies this file, but no cluster serves its kind; list it in .sourceignore";
         let faults = faults.chain(scan.unserved.iter().map(|file| (file, unserved)));
         let fault = |(file, text): (&PathBuf, _)| {

@@ -64,6 +64,12 @@ pub(super) fn configuration(top: &Path) -> Option<String> {
     std::fs::read_to_string(directory.join("config")).ok()
 }
 
+/// Returns the directories that the `.gitmodules` of a work tree lists.
+pub(super) fn submodules(top: &Path) -> Vec<PathBuf> {
+    let text = std::fs::read_to_string(top.join(".gitmodules")).unwrap_or_default();
+    text.lines().filter_map(|line| line.trim().strip_prefix("path = ")).map(|path| top.join(path)).collect()
+}
+
 /// Returns whether a path is a file or a link, or a directory that contains one.
 fn has_file(path: &Path) -> bool {
     let mut entries = std::iter::once(path).flat_map(std::fs::read_dir).flatten().flatten();

@@ -1,9 +1,10 @@
-//! The files that Flux leaves out of a source: `.sourceignore`, `spec.ignore`, `spec.sparseCheckout` and its built-in list.
+//! The files that Flux leaves out of a source: `.sourceignore`, `spec.ignore`, `spec.sparseCheckout`, its built-in list,
+//! symbolic links and submodules.
 //!
 //! Unlike in Git, a later rule can include a file whose directory is excluded.
 
-use crate::repository::fields::{list, text};
-use crate::repository::{paths, wildcard};
+use crate::repository::fields::{is_true, list, text};
+use crate::repository::{paths, wildcard, work_tree};
 use object::Value;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -24,27 +25,65 @@ pub(in crate::repository) struct Ignore {
     pub rules: String,
     /// The directories of a sparse checkout. Empty for a whole one.
     pub checked_out: Vec<PathBuf>,
+    /// Whether Flux packs the files itself. Whoever publishes another kind of source may have resolved its links.
+    is_git: bool,
+    /// The submodules that Flux does not clone.
+    submodules: Vec<PathBuf>,
     has_rule_file: Arc<OnceLock<bool>>,
+}
+
+/// The reason why a path is not in a source.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(in crate::repository) enum Omission {
+    #[error(".sourceignore, spec.ignore or Flux's default leaves it out of the source")]
+    Rule,
+    #[error("spec.sparseCheckout leaves it out of the source")]
+    Sparse,
+    #[error("Flux leaves symbolic links out of the source")]
+    Link,
+    #[error("Flux leaves submodules out of a source without spec.recurseSubmodules")]
+    Submodule,
 }
 
 /// Whether each root has a `.sourceignore` with a rule. Finding out walks the repository, so all sources share the answer.
 pub(in crate::repository) type RuleFiles = Mutex<HashMap<PathBuf, Arc<OnceLock<bool>>>>;
 
 impl Ignore {
-    /// Returns the rules of a source with this `spec`.
-    pub fn new(root: PathBuf, spec: &Value, known: &RuleFiles) -> Self {
+    /// Returns the rules of a source of a `kind` with this `spec`, which is null if it is unknown.
+    pub fn new(root: PathBuf, kind: &str, spec: &Value, known: &RuleFiles) -> Self {
         let has_rule_file =
             known.lock().unwrap_or_else(PoisonError::into_inner).entry(root.clone()).or_default().clone();
         let checked_out = list(spec, &["sparseCheckout"]).iter().filter_map(Value::as_str);
         let checked_out = checked_out.map(|path| root.join(paths::within(path))).collect();
-        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out, has_rule_file }
+        let is_git = kind == "GitRepository";
+        let may_have_submodules =
+            spec.is_null() || is_true(spec, &["recurseSubmodules"]) || spec.get("include").is_some();
+        let submodules = if is_git && !may_have_submodules { work_tree::submodules(&root) } else { Vec::new() };
+        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out, is_git, submodules, has_rule_file }
     }
 
     /// Returns whether a file is left out.
     pub fn excludes(&self, file: &Path) -> bool {
-        if !self.checked_out.is_empty() && !self.checked_out.iter().any(|directory| file.starts_with(directory)) {
-            return true;
+        self.omission(file).is_some()
+    }
+
+    /// Returns why a file or a directory is left out. The links in its path must not have been resolved.
+    pub fn omission(&self, path: &Path) -> Option<Omission> {
+        let overlaps = |directory: &PathBuf| path.starts_with(directory) || directory.starts_with(path);
+        let mut steps = path.ancestors().take_while(|step| step.starts_with(&self.root));
+        if !self.checked_out.is_empty() && !self.checked_out.iter().any(overlaps) {
+            Some(Omission::Sparse)
+        } else if self.is_git && steps.any(Path::is_symlink) {
+            Some(Omission::Link)
+        } else if self.submodules.iter().any(|submodule| path.starts_with(submodule)) {
+            Some(Omission::Submodule)
+        } else {
+            // The rules remove only files.
+            (!path.is_dir() && self.has_rule_against(path)).then_some(Omission::Rule)
         }
+    }
+
+    fn has_rule_against(&self, file: &Path) -> bool {
         let decide = |directory: &Path, rules: &str| {
             let path: Vec<_> = file.strip_prefix(directory).ok()?.iter().filter_map(|name| name.to_str()).collect();
             rules.lines().rev().find_map(|rule| verdict(rule, &path))
@@ -122,7 +161,7 @@ mod tests {
         ] {
             let ignore = Ignore {
                 rules: rules.to_owned(),
-                ..Ignore::new("/source".into(), &Value::Null, &RuleFiles::default())
+                ..Ignore::new("/source".into(), "GitRepository", &Value::Null, &RuleFiles::default())
             };
             assert_eq!(ignore.excludes(&ignore.root.join(file)), expected, "{rules} {file}");
         }

@@ -160,7 +160,10 @@ impl Kustomization {
         // Every repository has a root.
         candidates.retain(|path| !path.as_os_str().is_empty() || self.source(references, names).is_own);
         let (root, directory) = names.find(self.manifest.file(), &candidates, Path::is_dir)?;
-        Some((directory, Ignore::new(root, self.source_spec(references), rule_files)))
+        Some((
+            directory,
+            Ignore::new(root, text(self.origin(references), &["kind"]), self.source_spec(references), rule_files),
+        ))
     }
 
     /// Returns the fields that Flux adds to the kustomization of `directory`.

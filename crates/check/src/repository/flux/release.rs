@@ -108,19 +108,19 @@ impl<'a> Reader<'a> {
         let (root, directory) = self.directory(name, source_ref)?;
         let source = sources_of(&self.owner.manifest, self.references).pop();
         let source_spec = source.and_then(|source| source.value.get("spec")).unwrap_or(&Value::Null);
-        let ignore = Ignore::new(root.clone(), source_spec, &self.context.rule_files);
-        if ignore.excludes(&directory.join("Chart.yaml")) {
-            let message = ".sourceignore, spec.ignore or spec.sparseCheckout leaves the chart out of its source";
+        let ignore = Ignore::new(root.clone(), text(source_ref, &["kind"]), source_spec, &self.context.rule_files);
+        if let Some(omission) = ignore.omission(&root.join(paths::within(name)).join("Chart.yaml")) {
+            let message = &format!("the release needs this chart, but {omission}");
             self.owner.fail("chart.spec.chart", message, self.build);
             self.build.opaque(Opaque::Build, vec![directory.clone()]);
             self.build.configured_charts.insert(directory);
             return None;
         }
-        self.ignore = Some(ignore);
+        let ignore = self.ignore.insert(ignore);
         self.packaging = Some(Packaging(spec.clone()));
         let mut values = Vec::new();
         for (name, path) in files.map(|name| (name, root.join(paths::within(name)))) {
-            if path.is_file() {
+            if path.is_file() && !ignore.excludes(&path) {
                 values.push(Values::File(path));
             } else if !is_optional {
                 self.owner.lacks_file("chart.spec.valuesFiles", name, self.build);

@@ -130,6 +130,10 @@ impl Stager<'_> {
         let (name, repository) = (text(dependency, &["name"]), text(dependency, &["repository"]));
         if let Some(path) = repository.strip_prefix("file://") {
             let local = paths::canonical(chart.join(path));
+            let named = paths::clean(&chart.join(path).join("Chart.yaml"));
+            if let Some(omission) = self.ignore.and_then(|ignore| ignore.omission(&named)) {
+                return Err(io::Error::other(format!("the chart needs {repository}, but {omission}")));
+            }
             let is_available = local.is_dir() && local.join("Chart.yaml").is_file() && !name.contains('/');
             if is_available && !subcharts.join(name).exists() {
                 self.stage(&local, &subcharts.join(name), parents)?;

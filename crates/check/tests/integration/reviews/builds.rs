@@ -26,6 +26,8 @@ fn the_settings_that_select_the_files_of_a_source_are_compared() {
     for (old, new, part, is_expected) in [
         ("", "sparseCheckout: [apps/web]", "data loss", true),
         ("", "sparseCheckout: [apps]", "data loss", false),
+        ("", "sparseCheckout: [other]", "needs this directory, but spec.sparseCheckout", true),
+        ("", "sparseCheckout: [apps/web]", "needs this directory", false),
         (included, "", "not compared", true),
         (included, &format!("{included}, interval: 1m"), "not compared", false),
     ] {
@@ -125,6 +127,60 @@ spec:
             let application = with_options(&format!("kustomize: {{{options}, {switch}: {is_enabled}}}"));
             expect(&review(&files, &[("shop.yaml", &application)]), r#""severity":"error""#, !is_enabled);
         }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_source_of_flux_has_no_links() {
+    let (lost, fails) = ("data loss", "Flux leaves symbolic links out");
+    let plain = [("flux.yaml", FLUX), ("apps/a.yaml", CLAIM), ("apps/b.yaml", CONFIG_MAP)];
+    let layered = [
+        ("flux.yaml", FLUX),
+        ("apps/kustomization.yaml", "resources: [../base]"),
+        ("base/kustomization.yaml", "resources: [a.yaml]"),
+        ("base/a.yaml", CLAIM),
+    ];
+    let with_values = RELEASE.replace("chart: chart,", "chart: chart, valuesFiles: [values.yaml],");
+    let chart = [
+        ("release.yaml", &*with_values),
+        ("values.yaml", "a: b"),
+        (
+            CHART.0,
+            "{apiVersion: v2, name: a, version: 1.0.0, dependencies: [{name: shop, version: 1.0.0, repository: 'file://../lib'}]}",
+        ),
+        ("lib/Chart.yaml", CHART.1),
+        (TEMPLATE, CLAIM),
+    ];
+    let cases: [(&Files, _, _); 9] = [
+        (&plain, "apps/a.yaml", lost),
+        (&plain, "apps", fails),
+        (&layered, "base", fails),
+        (&layered, "base/a.yaml", fails),
+        (&layered, "base/kustomization.yaml", fails),
+        (&chart, TEMPLATE, lost),
+        (&chart, "chart", fails),
+        (&chart, "lib", fails),
+        (&chart, "values.yaml", "valuesFiles"),
+    ];
+    for (files, link, part) in cases {
+        let [old, new] = [(); 2].map(|()| repository(files));
+        std::fs::rename(new.path().join(link), new.path().join("moved")).unwrap();
+        std::os::unix::fs::symlink(new.path().join("moved"), new.path().join(link)).unwrap();
+        expect(&format!("{link}: {}", compare(old.path(), new.path())), part, true);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_clones_submodules_only_on_request() {
+    for recurses in [false, true] {
+        let source = format!(
+            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\nmetadata: {{name: flux-system, namespace: shop}}\nspec: {{recurseSubmodules: {recurses}}}"
+        );
+        let files =
+            [("flux.yaml", FLUX), ("source.yaml", &source), ("apps/a.yaml", CONFIG_MAP), ("apps/db/a.yaml", CLAIM)];
+        expect(&review(&files, &[(".gitmodules", "[submodule \"db\"]\n\tpath = apps/db\n")]), "data loss", !recurses);
     }
 }
 

@@ -26,7 +26,7 @@ fn flux_leaves_ignored_files_out_of_a_chart() {
     let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, CLAIM), ("chart/templates/b.yaml", CONFIG_MAP)];
     expect(&review(&files, &[(".sourceignore", "a.*")]), "data loss", true);
     expect(&review(&files, &[(".sourceignore", "*.md")]), "data loss", false);
-    assert_eq!(severities(&review(&[(".sourceignore", "chart/")], &files), "leaves the chart out"), ["error"]);
+    assert_eq!(severities(&review(&[(".sourceignore", "chart/")], &files), "needs this chart"), ["error"]);
 }
 
 #[test]
