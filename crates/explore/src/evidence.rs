@@ -3,7 +3,7 @@
 use crate::checks::Strictness;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
-use crate::state::{Change, Checkpoint, Fields, Id, Readiness, is_within, text};
+use crate::state::{Change, Checkpoint, Fields, Id, Readiness, Symptom, is_within, text};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -114,6 +114,20 @@ pub(crate) fn halted<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet
     resources.filter(|id| before.objects.iter().any(|object| object.id == **id)).collect()
 }
 
+/// Returns whether a custom resource reports a problem that its reference does not, or has stopped reporting readiness.
+pub(crate) fn is_setback(difference: &Symptom) -> bool {
+    let Symptom::Field { object, field, actual, expected } = difference else { return false };
+    let path = format!(".{field}");
+    let [actual, expected] = [actual, expected].map(|value| value.as_deref().unwrap_or_default().trim_matches('"'));
+    let reports_readiness = Readiness::paths().any(|known| known == path);
+    let is_problem = |value: &str| match reports_readiness {
+        true => matches!(Readiness::of(value), Readiness::NotReady | Readiness::Paused),
+        false => is_within(&path, ".status.conditions") && signal(&path, &value.into()) == Signal::Problem,
+    };
+    let is_withdrawn = reports_readiness && actual.is_empty() && Readiness::of(expected) == Readiness::Ready;
+    object.builtin_kind().is_empty() && (is_withdrawn || is_problem(actual) && !is_problem(expected))
+}
+
 /// Returns the fields of a status, without those in which kopf records its progress.
 fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
     fields.iter().filter(|(path, _)| is_within(path, ".status") && !is_within(path, ".status.kopf"))
@@ -201,6 +215,27 @@ mod tests {
             let found =
                 [Strictness::Lenient, Strictness::Strict].map(|strictness| never_ready(&states, strictness).len());
             assert_eq!(found, expected, "{statuses:?}");
+        }
+    }
+
+    #[test]
+    fn a_setback_can_be_a_missing_or_an_extra_field() {
+        for (field, actual, expected, is_worse) in [
+            ("conditions.Ready", None, Some("True"), true),
+            ("conditions.Ready", None, Some("False"), false),
+            ("conditions.Degraded", Some("True"), None, true),
+            ("conditions.Degraded", Some("True"), Some("False"), true),
+            ("conditions.Degraded", Some("False"), None, false),
+            ("conditions.Resized", Some("True"), None, false),
+            ("phase", Some("Failed"), None, true),
+            ("phase", Some(""), Some("Running"), true),
+            ("phase", Some("Paused"), Some("Running"), true),
+            ("lastError", Some("conflict"), None, false),
+        ] {
+            let [actual, expected] = [actual, expected].map(|value| value.map(|text| format!("{text:?}")));
+            let (object, field) = (Id::of(&json!({"apiVersion": "a.io/v1"})), format!("status.{field}"));
+            let difference = Symptom::Field { object, field, actual, expected };
+            assert_eq!(is_setback(&difference), is_worse, "{difference:?}");
         }
     }
 

@@ -1,8 +1,9 @@
 //! The manifests that are in effect after some steps, and the ways in which a state may depend on earlier ones.
 
 use crate::edit::to_json;
+use crate::evidence::is_setback;
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, Readiness, Rules, Symptom, differing, is_within};
+use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within};
 use std::collections::BTreeMap;
 
 /// The kinds that operators keep on purpose, because they hold data or a record of past work.
@@ -95,7 +96,7 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference) && (keeps_immutable || !Readiness::is_lost(&difference)) {
+        } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference)) {
             classified.tolerated.push(difference);
         } else {
             classified.wrong.push(difference);

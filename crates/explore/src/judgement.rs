@@ -1,8 +1,9 @@
 //! Decides which differences of a run with a fault are symptoms, and which are only hints.
 
 use crate::checks::Strictness;
+use crate::evidence::is_setback;
 use crate::perturbation::Fault;
-use crate::state::{Baseline, Checkpoint, Id, Losses, Readiness, Symptom, is_within};
+use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom, is_within};
 use std::ops::Range;
 
 /// The differences between a run and its references.
@@ -103,7 +104,7 @@ fn weigh(fault: &Fault, difference: &Symptom) -> Weight {
 /// Returns whether a difference in another object may be a record of a repair, or refer to the new child.
 fn may_follow_repair(difference: &Symptom) -> bool {
     match difference {
-        Symptom::Field { field, .. } if is_within(field, "status") => !Readiness::is_lost(difference),
+        Symptom::Field { field, .. } if is_within(field, "status") => !is_setback(difference),
         Symptom::Field { field, .. } if field.contains("metadata.annotations.") => true,
         // The references can agree on an address or a node by chance, and any string can quote those.
         Symptom::Field { actual: Some(actual), expected: Some(_), .. } => actual.starts_with('"'),

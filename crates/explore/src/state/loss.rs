@@ -9,14 +9,25 @@ use std::sync::Arc;
 pub(crate) struct Losses<'a> {
     before: &'a Checkpoint,
     after: &'a Checkpoint,
-    /// The objects that the user has deleted, with their dependents.
+    /// The objects that the user has deleted, with the dependents that no other owner needs.
     given_up: BTreeSet<&'a Id>,
 }
 
 impl<'a> Losses<'a> {
     pub fn new(before: &'a Checkpoint, after: &'a Checkpoint, is_deleted_by_user: impl Fn(&Id) -> bool) -> Losses<'a> {
         let deleted = before.objects.iter().map(|object| &object.id).filter(|id| is_deleted_by_user(id)).collect();
-        Losses { before, after, given_up: &before.dependents(&deleted) | &deleted }
+        let dependents = &before.dependents(&deleted) - &deleted;
+        // A remaining object needs what it owns too, and what returns as its own.
+        let has_other_owner = |id: &&Id| {
+            let mut versions = before.objects.iter().chain(&after.objects).filter(|version| version.id == **id);
+            versions.any(|version| {
+                let mut owners = before.objects.iter().map(|it| &it.id).filter(|owner| version.is_owned_by(owner));
+                owners.any(|owner| !deleted.contains(owner) && !dependents.contains(owner))
+            })
+        };
+        let shared = dependents.iter().copied().filter(has_other_owner).collect();
+        let needed = &before.dependents(&shared) | &shared;
+        Losses { before, after, given_up: &(&dependents - &needed) | &deleted }
     }
 
     /// Returns the deleted objects whose content cannot be restored.
@@ -212,6 +223,23 @@ mod tests {
         assert_eq!([0, 1, 2].map(is_lost), [false, false, true]);
         let overwritten = Symptom::Regenerated { object: id(2), field: "data.password".to_owned() };
         assert!(losses.includes(&overwritten));
+    }
+
+    #[test]
+    fn a_claim_that_another_resource_needs_is_not_given_up() {
+        let claim = |owners: &[&str]| {
+            let owners = Vec::from_iter(owners.iter().map(|kind| json!({"kind": kind, "name": "a"})));
+            version(1, json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "a", "ownerReferences": owners}}))
+        };
+        for (old, new, expected) in [(&["Db"][..], &["Db"][..], 0), (&["Db"], &["Web"], 1), (&["Db", "Web"], &[], 1)] {
+            let before = state(vec![object("Db", ""), object("Web", ""), claim(old)]);
+            let after = Checkpoint { deleted: vec![claim(old)], created: vec![claim(new)], ..state(vec![claim(new)]) };
+            assert_eq!(
+                Losses::new(&before, &after, |id| id.kind == "Db").recreated().len(),
+                expected,
+                "{old:?} {new:?}"
+            );
+        }
     }
 
     fn version(revision: store::Revision, object: Value) -> Arc<Object> {

@@ -1,6 +1,6 @@
 //! Decides what a phase or a condition reports about the readiness of its resource.
 
-use super::{Fields, Symptom};
+use super::Fields;
 use serde_json::Value;
 
 /// The conditions that report whether the last reconciliation has succeeded.
@@ -53,17 +53,6 @@ impl Readiness {
     pub fn field(fields: &Fields) -> Option<(&'static str, &Value)> {
         let present = Self::paths().filter_map(|path| Some((path, fields.get(path).filter(|value| *value != "")?)));
         present.min_by_key(|(_, value)| Self::of(&value.to_string()) == Readiness::Unrecognized)
-    }
-
-    /// Returns whether a custom resource reports that it is not ready, unlike in the references.
-    pub fn is_lost(difference: &Symptom) -> bool {
-        let Symptom::Field { object, field, actual: Some(actual), expected: Some(expected) } = difference else {
-            return false;
-        };
-        object.builtin_kind().is_empty()
-            && Self::paths().any(|path| path[1..] == *field)
-            && Self::of(actual) == Readiness::NotReady
-            && Self::of(expected) != Readiness::NotReady
     }
 
     /// Classifies a value, regardless of case, quotes and separators.
