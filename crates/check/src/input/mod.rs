@@ -48,6 +48,8 @@ pub struct Manifest {
     pub(crate) phase: Option<Phase>,
     /// Warnings about duplicate keys, each starting with its line.
     pub(crate) duplicates: Vec<String>,
+    /// The fields of `metadata` that tie an exported object to its cluster. They have been removed from `value`.
+    pub(crate) preconditions: Vec<&'static str>,
     /// Whether it belongs to a Helm release that the repository declares.
     pub(crate) is_of_release: bool,
     /// Whether it comes from the `crds` directory of a chart.
@@ -149,6 +151,7 @@ impl Manifest {
             versions,
             phase: None,
             duplicates,
+            preconditions: Vec::new(),
             is_of_release: false,
             is_chart_crd: false,
             is_named_after_revision: false,
@@ -265,7 +268,9 @@ impl Manifest {
         let Some(kind) = self.kind().strip_suffix("List").filter(|_| has_items).map(str::to_owned) else {
             // An exported object carries preconditions that only its own cluster can meet.
             for key in ["resourceVersion", "uid"] {
-                self.value.remove_at(&["metadata", key]);
+                let removed = self.value.remove_at(&["metadata", key]);
+                let is_set = removed.is_some_and(|value| !value.is_null() && !matches!(value.as_str(), Some("" | "0")));
+                self.preconditions.extend(is_set.then_some(key));
             }
             return out.push(self);
         };

@@ -1,6 +1,7 @@
 //! Applies the interim state as a revision between the previous and the current one.
 
-use super::{Check, Judged, NO_NAMESPACE, Runner};
+use super::requests::NO_NAMESPACE;
+use super::{Check, Judged, Runner};
 use crate::finding::{Cause, Severity};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::phase::Phase;

@@ -1,9 +1,10 @@
 //! Validates the entries of an inventory, and locates the results in its files.
 
 mod interim;
+mod requests;
 
 use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
-use crate::input::{Input, Manifest, is_crd, is_namespaced, type_of};
+use crate::input::{Input, Manifest, is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
 use crate::inventory::{
@@ -12,7 +13,6 @@ use crate::inventory::{
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::repository::fields::given;
 use crate::review::{self, Edits, Effects, Renderings, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
@@ -25,8 +25,6 @@ use object::internal::version::{self, Version};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-
-const NO_NAMESPACE: &str = "namespace not specified";
 
 /// Settings of a check.
 #[derive(Clone, Debug)]
@@ -270,6 +268,7 @@ impl<'a> Check<'a> {
             {
                 unknown::mark_outdated(stored.to_mut(), fields);
             }
+            requests::own_removed_keys(entry, old, &mut stored);
             Some(stored)
         };
         let stored: Vec<Option<Cow<Value>>> = (0..entries.len()).map(updated).collect();
@@ -322,6 +321,11 @@ impl<'a> Check<'a> {
         for (repeat, first) in repeats {
             responses.entries[repeat] = responses.entries[first].clone();
         }
+        for (position, (diagnostics, _)) in responses.entries.iter_mut().enumerate() {
+            let (entry, request) = (&entries[position], requests[position]);
+            diagnostics.extend(requests::missing_name(entry, request));
+            diagnostics.extend(requests::preconditions(entry, pairs[position].map(|before| &old[before]), request));
+        }
         Ok(responses)
     }
 
@@ -360,7 +364,7 @@ impl<'a> Check<'a> {
         for (position, (mut diagnostics, has_borrowed_crd)) in responses.entries.into_iter().enumerate() {
             let entry = entries[position];
             diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
-            diagnostics.extend(missing_namespace(&entry, &namespaced));
+            diagnostics.extend(requests::missing_namespace(&entry, &namespaced));
             diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
             let previous = before.get(position).copied().flatten();
             let facts = Facts {
@@ -421,29 +425,6 @@ fn take_repeats(
         });
     }
     repeats
-}
-
-/// Returns the error of an object that cannot be applied for lack of a namespace. `namespaced` has the custom kinds.
-fn missing_namespace(
-    Entry { manifest, deployer, .. }: &Entry,
-    namespaced: &HashSet<(&str, &str)>,
-) -> Option<Diagnostic> {
-    let object = &manifest.value;
-    if !deployer.requires_namespace || !object.namespace().is_empty() || deployer.ignores(object) {
-        return None;
-    }
-    let (group, _, kind) = type_of(object);
-    let is_custom_namespaced = || group.ends_with(".toolkit.fluxcd.io") || namespaced.contains(&(group, kind));
-    let remedy = match deployer.object.at(&["spec", "destination"]) {
-        _ if deployer.tool == Tool::Flux => "Flux needs metadata.namespace, or the Kustomization's targetNamespace",
-        Some(destination) if given(destination, &["namespace"]).is_none() && deployer.syncs(object) => {
-            "Argo CD needs metadata.namespace, or the Application's destination.namespace"
-        }
-        _ => return None,
-    };
-    is_namespaced(object)
-        .unwrap_or_else(is_custom_namespaced)
-        .then(|| Diagnostic::new(Severity::Error, "metadata", format!("{NO_NAMESPACE}: {remedy}")))
 }
 
 /// Returns the findings of all objects. In a review, `old_keys` are the manifests whose duplicate keys precede the change.

@@ -220,3 +220,42 @@ fn server_side_apply_rejects_a_newly_misspelt_field_of_a_json_schema() {
         assert_eq!(severities(&report, "unknown field"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn deployers_send_the_preconditions_of_an_exported_object() {
+    let forced = format!("{FLUX}  force: true\n");
+    for (deployer, field, expected, is_lost) in [
+        (FLUX, "resourceVersion: '12'", &["error"][..], false),
+        (FLUX, "resourceVersion: ''", &[], false),
+        (FLUX, "uid: abc", &["warning"], false),
+        (&forced, "resourceVersion: '12'", &["error"], true),
+        (APPLICATION, "resourceVersion: '12'", &["warning"], false),
+        (CONFIG_MAP, "resourceVersion: '12'", &[], false),
+    ] {
+        let exported = CLAIM.replace("name: data", &format!("name: data, {field}"));
+        let report = review(&[("shop.yaml", deployer), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", &exported)]);
+        assert_eq!(severities(&report, "unless the live object has"), expected, "{report}");
+        expect(&report, "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn only_flux_removes_the_keys_that_leave_string_data() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, type: kubernetes.io/tls, stringData: {tls.crt: a, tls.key: b}}";
+    for (deployer, fails) in [(FLUX, true), (APPLICATION, false)] {
+        let edited = secret.replace("tls.key", "tls.kye");
+        let report = review(&[("shop.yaml", deployer), ("apps/a.yaml", secret)], &[("apps/a.yaml", &edited)]);
+        expect(&report, "Required value", fails);
+    }
+}
+
+#[test]
+fn argo_cd_generates_names_only_for_hooks() {
+    for (annotations, fails) in [("{}", true), ("{argocd.argoproj.io/hook: PreSync}", false)] {
+        let object = CONFIG_MAP.replace("name: settings", &format!("generateName: a-, annotations: {annotations}"));
+        let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)], &[("apps/b.yaml", &object)]);
+        expect(&report, "cannot use generate name", fails);
+    }
+}

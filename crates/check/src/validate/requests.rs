@@ -1,0 +1,83 @@
+//! The parts of a deployer's request that the server of a check does not see.
+
+use crate::finding::{Cause, Diagnostic, Severity};
+use crate::input::{is_namespaced, type_of};
+use crate::inventory::{Entry, Method, Request, Tool, Update};
+use crate::repository::fields::{entries, given};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use object::Value;
+use std::borrow::Cow;
+use std::collections::HashSet;
+
+pub(super) const NO_NAMESPACE: &str = "namespace not specified";
+
+/// Returns the error of an object that cannot be applied for lack of a namespace. `namespaced` has the custom kinds.
+pub(super) fn missing_namespace(
+    Entry { manifest, deployer, .. }: &Entry,
+    namespaced: &HashSet<(&str, &str)>,
+) -> Option<Diagnostic> {
+    let object = &manifest.value;
+    if !deployer.requires_namespace || !object.namespace().is_empty() || deployer.ignores(object) {
+        return None;
+    }
+    let (group, _, kind) = type_of(object);
+    let is_custom_namespaced = || group.ends_with(".toolkit.fluxcd.io") || namespaced.contains(&(group, kind));
+    let remedy = match deployer.object.at(&["spec", "destination"]) {
+        _ if deployer.tool == Tool::Flux => "Flux needs metadata.namespace, or the Kustomization's targetNamespace",
+        Some(destination) if given(destination, &["namespace"]).is_none() && deployer.syncs(object) => {
+            "Argo CD needs metadata.namespace, or the Application's destination.namespace"
+        }
+        _ => return None,
+    };
+    is_namespaced(object)
+        .unwrap_or_else(is_custom_namespaced)
+        .then(|| Diagnostic::new(Severity::Error, "metadata", format!("{NO_NAMESPACE}: {remedy}")))
+}
+
+/// Returns the error of an object with only `generateName`, unless Argo CD names it or sends a create.
+pub(super) fn missing_name(Entry { manifest, deployer, .. }: &Entry, request: Request) -> Option<Diagnostic> {
+    let object = &manifest.value;
+    let is_applied =
+        matches!(request.method, Method::ClientSide | Method::ServerSide) && !deployer.runs_as_hook(object);
+    let is_generated = object.name().is_empty() && !manifest.name().is_empty();
+    let message = "cannot use generate name with apply: Argo CD generates names only for hooks";
+    (deployer.tool == Tool::Argo && is_applied && is_generated)
+        .then(|| Diagnostic::new(Severity::Error, "metadata.generateName", message))
+}
+
+/// Returns the consequences of the `uid` and the `resourceVersion` in an exported object, which a deployer sends too.
+pub(super) fn preconditions(entry: &Entry, before: Option<&Entry>, request: Request) -> Vec<Diagnostic> {
+    let Entry { manifest, deployer, .. } = entry;
+    let mut diagnostics = Vec::new();
+    for key in manifest.preconditions.iter().filter(|_| deployer.tool != Tool::User && request.update != Update::Skip) {
+        let field = format!("metadata.{key}");
+        // A UID may be that of the live object. A version is outdated by the first write, and Flux applies it again.
+        let is_certain = *key == "resourceVersion" && deployer.tool == Tool::Flux;
+        let message = format!("{field}: the server rejects an apply unless the live object has this value; remove it");
+        diagnostics.push(Diagnostic::new(
+            if is_certain { Severity::Error } else { Severity::Warning },
+            &field,
+            message,
+        ));
+        if request.update == Update::Force && before.is_some_and(|old| !old.manifest.preconditions.contains(key)) {
+            let message = format!("the object is deleted if its update is rejected because of {field}");
+            diagnostics.push(Diagnostic::new(Severity::Note, &field, message).caused_by(Cause::Recreated));
+        }
+    }
+    diagnostics
+}
+
+/// Moves the keys that an edit removes from a Secret's `stringData` to the `data` of its previous version. Flux applies
+/// them there, so that it owns and removes them. Other deployers leave them in the cluster.
+pub(super) fn own_removed_keys(Entry { manifest, deployer, .. }: &Entry, old: &Value, stored: &mut Cow<Value>) {
+    if deployer.tool != Tool::Flux || type_of(old) != ("", "v1", "Secret") {
+        return;
+    }
+    for (key, value) in
+        entries(old, &["stringData"]).filter(|(key, _)| manifest.value.at(&["stringData", key]).is_none())
+    {
+        let secret = stored.to_mut();
+        secret.remove_at(&["stringData", key]);
+        secret.set_at(&["data", key], BASE64_STANDARD.encode(value.as_str().unwrap_or_default()).into());
+    }
+}
