@@ -35,7 +35,7 @@ pub(crate) fn of_output(object: &Value) -> Vec<&Value> {
     found
 }
 
-/// Returns whether a text has a credential's name in an assignment, as a flag, or as the `name` of an item.
+/// Returns whether a text has a private key, or a credential's name in an assignment, as a flag, or as the `name` of an item.
 pub(crate) fn are_assigned_in(text: &str) -> bool {
     let is_boundary = |character: char| !character.is_alphanumeric() && !"-_.".contains(character);
     let mut previous = "";
@@ -51,7 +51,7 @@ pub(crate) fn are_assigned_in(text: &str) -> bool {
         previous = name;
         rest = after.trim_start_matches(is_boundary);
     }
-    false
+    text.contains("PRIVATE KEY-----")
 }
 
 /// Returns whether any word of a name denotes a credential. `key` alone does not, because selectors use it.
@@ -113,6 +113,7 @@ mod tests {
         for (yaml, count) in [
             ("{SECRET_KEY_BASE: a, encryptionKey: a, DB_PW: 1, password2: a, PGPASSWORD: a, tokens: [a]}", 6),
             ("[{name: PASSWORD_ADMIN, value: a}, {name: MODE, value: a}]", 1),
+            ("{id_rsa: '-----BEGIN RSA PRIVATE KEY-----'}", 1),
             ("[--token, a, --port, b, --api-key=a, c]", 3),
             (r#"['db.password = a', '{"token":1}', "- name: DB_PW\n  value: a", 'https://a?token=b']"#, 4),
             ("{name: external-secrets, image: 'a/external-secrets:v1'}", 0),

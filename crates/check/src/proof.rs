@@ -23,6 +23,7 @@ pub(crate) enum Doubt {
     NodePortRange,
     CatalogVersion,
     BorrowedCrd,
+    UnknownApi,
     LiveObject,
     LiveValue,
     ClusterSelector,
@@ -46,6 +47,7 @@ impl Doubt {
                 "the cluster may have another version of the schema; --validate=strict trusts this one"
             }
             Doubt::BorrowedCrd => "the cluster is not known to have this version of the CRD",
+            Doubt::UnknownApi => "the chart renders it only for an API that the cluster is not known to have",
             Doubt::LiveObject => "it may be a patch of an object that the cluster has",
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
             Doubt::ClusterSelector => "no cluster is known to match its ApplicationSet",
@@ -224,6 +226,7 @@ impl Facts<'_> {
             (may_refute && is_out_of_range, Doubt::NodePortRange),
             (may_refute && is_catalog_rule, Doubt::CatalogVersion),
             (self.has_borrowed_crd, Doubt::BorrowedCrd),
+            (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
             (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
             (deployer.ignores(&manifest.value), Doubt::Unreached),

@@ -56,6 +56,8 @@ pub struct Manifest {
     pub(crate) is_chart_crd: bool,
     /// Whether it is a Job whose name has the revision of its Helm release.
     pub(crate) is_named_after_revision: bool,
+    /// Its chart renders it only if the cluster has some of these APIs, which the repository does not show.
+    pub(crate) assumed_apis: Vec<String>,
     /// Set for Helm's output that is piped or named in a review with `--previous`.
     pub(crate) helm_output: Option<HelmOutput>,
 }
@@ -155,8 +157,14 @@ impl Manifest {
             is_of_release: false,
             is_chart_crd: false,
             is_named_after_revision: false,
+            assumed_apis: Vec::new(),
             helm_output: None,
         }
+    }
+
+    /// Returns whether a cluster with a previous version may lack an API that the chart now needs to render it.
+    pub(crate) fn needs_other_api(&self, old: &Manifest) -> bool {
+        self.assumed_apis.iter().any(|api| !old.assumed_apis.contains(api))
     }
 
     /// Returns the name of the cluster, overlay, chart or directory that it is applied with.

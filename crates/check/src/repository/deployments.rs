@@ -161,7 +161,7 @@ impl<'a> Deployments<'a> {
         Arc::make_mut(&mut node.deployer).requires_namespace =
             severity == Severity::Error && !self.installation.uses_kubectl;
         build.findings.extend(overlay.faults.iter().map(|fault| Finding { severity, ..fault.clone() }));
-        let unset = flux::finish(flux, &self.declared, &self.context.variables, severity, build);
+        let unset = flux::finish(flux, &self.declared, self.context, severity, build);
         node.unset = Some((flux.clone(), unset));
     }
 

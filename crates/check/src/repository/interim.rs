@@ -55,7 +55,7 @@ fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deplo
         // A commit has no empty directories.
         paths::expand(&overlay.directory, "**").iter().find(|path| path.is_file() && !context.is_ignored(path))?;
         match &overlay.flux {
-            Some(flux) => drop(flux::finish(flux, &references, &context.variables, Severity::Note, &mut build)),
+            Some(flux) => drop(flux::finish(flux, &references, context, Severity::Note, &mut build)),
             None => build.manifests.iter_mut().for_each(|manifest| super::prepare(context, manifest)),
         }
     }

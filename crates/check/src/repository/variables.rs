@@ -18,6 +18,19 @@ pub(super) struct PostBuild {
     pub is_certain: bool,
 }
 
+impl PostBuild {
+    /// Gives an unknown value to each variable in an object that only a missing source can set, so that no default applies.
+    pub fn doubt_defaults(&mut self, object: &Value) {
+        if self.is_complete {
+            return;
+        }
+        let text = object::json::to_string(object);
+        for rest in text.split("${").skip(1) {
+            self.variables.entry(rest[..name_length(rest)].to_owned()).or_default();
+        }
+    }
+}
+
 /// Returns whether Flux accepts the name of a variable.
 pub fn is_variable_name(name: &str) -> bool {
     !name.is_empty() && name_length(name) == name.len()

@@ -376,7 +376,11 @@ impl<'a> Comparison<'a, '_> {
             let scaling = loss::of_scaling(old, if is_sent { new } else { old }, || review.autoscalers(new, site));
             let may_fail = is_sent && review.settings.reviews && entry.deployer.tracks(entry.manifest);
             let on_failure = entry.deployer.deletion_on_failure(new).filter(|_| may_fail);
-            let side_effect = scaling.or_else(|| review.loss_of_deletion(before, on_failure?));
+            let without_api = entry
+                .manifest
+                .needs_other_api(before.manifest)
+                .then_some("it is deleted unless the cluster has the API for which its chart now tests");
+            let side_effect = scaling.or_else(|| review.loss_of_deletion(before, on_failure.or(without_api)?));
             if let Some(cause) = recreation {
                 self.record(
                     entry,

@@ -56,6 +56,11 @@ fn evaluate<'t>(node: Node<'t>, variables: &Variables, unknowns: &mut Unknowns) 
         Some(Some(value)) if !arguments.iter().any(|argument| unknown::has_placeholder(argument)) => {
             apply(operator, &value, &arguments).map_err(|error| (error, written))
         }
+        // Two uses of one expression differ if their defaults do, as in `${CLAIM:=${APP}}`.
+        Some(None) if is_default => {
+            let default = unknowns.restore(&arguments.concat());
+            Ok(unknowns.placeholder(&format!("${{{name}{operator}{default}}}")))
+        }
         value => {
             if value.is_none() && !unknowns.unset.iter().any(|known| known == name) {
                 unknowns.unset.push(name.to_owned());

@@ -6,12 +6,12 @@ use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::inventory::has_flux_option;
-use crate::repository::Build;
-use crate::repository::envsubst::Variables;
 use crate::repository::fields::{add_metadata, entries, is_true, list};
 use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, PostBuild, is_variable_name};
+use crate::repository::{Build, Context};
+use runtime::internal::Semantics;
 use std::collections::HashSet;
 
 /// A variable that no source had set when an object was built.
@@ -21,11 +21,11 @@ pub(in crate::repository) struct Unset {
     pub finding: Finding,
 }
 
-/// Completes the objects of a build. `own` are the user's variables, and `severity` is that of a failure.
+/// Completes the objects of a build. `severity` is that of a failure.
 pub(in crate::repository) fn finish(
     flux: &Kustomization,
     references: &References,
-    own: &Variables,
+    Context { variables: own, sources, .. }: &Context<'_>,
     severity: Severity,
     build: &mut Build,
 ) -> Vec<Unset> {
@@ -49,10 +49,13 @@ pub(in crate::repository) fn finish(
         }
         manifest.unknowns.hide_encrypted(&mut manifest.value);
         manifest.unknowns.inherit(&flux.manifest.unknowns);
-        let Some(post_build) = &post_build else {
+        let Some(post_build) = &mut post_build else {
             variables::substitute_cautiously(manifest, own);
             return true;
         };
+        if sources.reviews || sources.semantics >= Semantics::V0_5 {
+            post_build.doubt_defaults(&manifest.value);
+        }
         match variables::substitute(manifest, post_build) {
             Ok(names) => {
                 let locate = |(name, field): (String, String)| Unset {

@@ -21,8 +21,21 @@ pub(in crate::repository) fn custom_types(manifests: &[&Manifest]) -> [BTreeSet<
         let served = list(crd, &["spec", "versions"]).iter().filter(|version| is_true(version, &["served"]));
         served.map(|it| (text(crd, &["spec", "group"]), text(it, &["name"]), text(crd, &["spec", "names", "kind"])))
     });
-    let is_custom = |group: &str| group.contains('.') && !kinds::resources().any(|resource| resource.group == group);
     [entries(defined), entries(manifests.iter().map(|it| type_of(&it.value)).filter(|(group, ..)| is_custom(group)))]
+}
+
+/// Returns whether a text is `GROUP/VERSION` or `GROUP/VERSION/KIND` for a custom group.
+pub(super) fn is_custom_entry(text: &str) -> bool {
+    let parts = text.split_once("/v").filter(|_| is_well_formed(text));
+    parts.is_some_and(|(group, rest)| is_custom(group) && rest.starts_with(|c: char| c.is_ascii_digit()))
+}
+
+fn is_custom(group: &str) -> bool {
+    group.contains('.') && !kinds::resources().any(|resource| resource.group == group)
+}
+
+fn is_well_formed(entry: &str) -> bool {
+    entry.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./-".contains(&byte))
 }
 
 fn entries<'a>(types: impl Iterator<Item = (&'a str, &'a str, &'a str)>) -> BTreeSet<String> {
@@ -30,5 +43,5 @@ fn entries<'a>(types: impl Iterator<Item = (&'a str, &'a str, &'a str)>) -> BTre
         let api_version = format!("{group}/{version}").trim_start_matches('/').to_owned();
         [format!("{api_version}/{kind}"), api_version]
     });
-    entries.filter(|entry| entry.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./-".contains(&byte))).collect()
+    entries.filter(|entry| is_well_formed(entry)).collect()
 }

@@ -1,41 +1,62 @@
-//! Finds the charts that read the cluster with Helm's `lookup`, which returns nothing in `helm template`.
+//! Finds the charts that read the cluster with Helm's `lookup` or `.Capabilities`, which `helm template` cannot do.
 
+use super::capabilities;
 use super::remote::MAX_UNPACKED;
 use crate::repository::paths;
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::Path;
 
 /// Limits the nesting of dependencies, which links can make endless.
 const MAX_DEPTH: usize = 8;
 
-/// Returns whether a template of a chart or of its dependencies calls `lookup`. `chart` is a directory or an archive.
-pub(super) fn is_used(chart: &Path) -> bool {
-    is_in_chart(chart, MAX_DEPTH)
+/// The parts of the cluster that the templates of a chart and of its dependencies read.
+#[derive(Default)]
+pub(super) struct Reads {
+    pub calls_lookup: bool,
+    /// The custom APIs whose presence they may test.
+    pub apis: BTreeSet<String>,
 }
 
-fn is_in_chart(chart: &Path, depth: usize) -> bool {
-    if chart.is_file() {
-        return std::fs::read(chart).is_ok_and(|archive| is_in_archive(&archive, depth));
+impl Reads {
+    /// `chart` is a directory or an archive.
+    pub fn of(chart: &Path) -> Self {
+        let mut reads = Reads::default();
+        reads.add_chart(chart, MAX_DEPTH);
+        reads
     }
-    let mut templates = paths::expand(chart, "templates/**/*").into_iter().filter(|path| path.is_file());
-    templates.any(|path| std::fs::read(path).is_ok_and(|text| is_called(&text)))
-        || depth > 0 && paths::expand(chart, "charts/*").iter().any(|dependency| is_in_chart(dependency, depth - 1))
-}
 
-fn is_in_archive(archive: &[u8], depth: usize) -> bool {
-    let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(archive).take(MAX_UNPACKED));
-    archive.entries().into_iter().flatten().map_while(Result::ok).any(|mut entry| {
-        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        let is_dependency = depth > 0 && name.ends_with(".tgz");
-        let mut content = Vec::new();
-        (is_dependency || name.contains("/templates/"))
-            && entry.read_to_end(&mut content).is_ok()
-            && if is_dependency { is_in_archive(&content, depth - 1) } else { is_called(&content) }
-    })
-}
+    fn add_chart(&mut self, chart: &Path, depth: usize) {
+        if chart.is_file() {
+            return self.add_archive(&std::fs::read(chart).unwrap_or_default(), depth);
+        }
+        let templates = paths::expand(chart, "templates/**/*").into_iter().filter(|path| path.is_file());
+        templates.flat_map(std::fs::read).for_each(|template| self.add_template(&template));
+        if depth > 0 {
+            paths::expand(chart, "charts/*").iter().for_each(|dependency| self.add_chart(dependency, depth - 1));
+        }
+    }
 
-fn is_called(template: &[u8]) -> bool {
-    calls(&String::from_utf8_lossy(template), |function| function == "lookup")
+    fn add_archive(&mut self, archive: &[u8], depth: usize) {
+        let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(archive).take(MAX_UNPACKED));
+        for mut entry in archive.entries().into_iter().flatten().map_while(Result::ok) {
+            let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+            let is_dependency = depth > 0 && name.ends_with(".tgz");
+            let mut content = Vec::new();
+            if (is_dependency || name.contains("/templates/")) && entry.read_to_end(&mut content).is_ok() {
+                if is_dependency { self.add_archive(&content, depth - 1) } else { self.add_template(&content) }
+            }
+        }
+    }
+
+    fn add_template(&mut self, template: &[u8]) {
+        let text = String::from_utf8_lossy(template);
+        self.calls_lookup |= calls(&text, |function| function == "lookup");
+        // The name can reach the test through a variable or a helper.
+        if text.to_ascii_lowercase().contains("apiversions") {
+            self.apis.extend(text.split(['"', '`']).filter(|it| capabilities::is_custom_entry(it)).map(str::to_owned));
+        }
+    }
 }
 
 /// Returns whether the text of a template calls one of some functions.

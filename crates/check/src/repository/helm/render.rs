@@ -12,6 +12,7 @@ use crate::repository::{Build, Context, kustomize, paths};
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
 use object::yaml;
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -31,7 +32,7 @@ pub(in crate::repository) fn render_for_each_version(context: &Context<'_>, rele
 pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, version: Version) -> Build {
     let mut rendering = Rendering::new(context, release, version, &release.flags);
     let manifests = rendering.run();
-    let Rendering { mut build, missing, .. } = rendering;
+    let Rendering { mut build, missing, unknown_apis, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
     let is_library = release.directory().is_some_and(|chart| is_library(chart));
     // The defaults only stand in for releases that are counted elsewhere.
@@ -64,6 +65,11 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         if let Some(flags) = &release.upgrade_flags {
             add_upgrade(Rendering::new(context, release, version, flags), &mut build);
         }
+        if !unknown_apis.is_empty() {
+            let apis = unknown_apis.iter().map(|entry| format!("--api-versions={entry}"));
+            let flags = Vec::from_iter(release.flags.iter().cloned().chain(apis));
+            add_conditional(Rendering::new(context, release, version, &flags), &unknown_apis, &mut build);
+        }
     }
     build
 }
@@ -91,6 +97,18 @@ fn add_upgrade(mut rendering: Rendering<'_>, build: &mut Build) {
     build.manifests.extend(upgraded.map(|manifest| Manifest { phase: Some(Phase::Upgrade), ..manifest }));
 }
 
+/// Adds the objects that exist only if the cluster has the APIs for which the chart tests, so that a review sees their deletion.
+fn add_conditional(mut rendering: Rendering<'_>, apis: &[String], build: &mut Build) {
+    let Rendering { context, release, version, .. } = rendering;
+    // If the chart fails with these APIs, it has installed nothing in such a cluster.
+    let Some(manifests) = rendering.run() else { return };
+    let mut conditional = Build::default();
+    locate::add(context, release, version, manifests, &mut conditional);
+    let known: HashSet<_> = build.manifests.iter().map(Manifest::qualified_name).collect();
+    let added = conditional.manifests.into_iter().filter(|manifest| !known.contains(&manifest.qualified_name()));
+    build.manifests.extend(added.map(|manifest| Manifest { assumed_apis: apis.to_vec(), ..manifest }));
+}
+
 fn is_library(chart: &Path) -> bool {
     stage::read(&chart.join("Chart.yaml")).str_at(&["type"]) == Some("library")
 }
@@ -102,12 +120,22 @@ struct Rendering<'a> {
     flags: &'a [String],
     /// The dependencies that were left out.
     missing: Vec<String>,
+    /// In a review, the APIs for which the chart tests, and that the repository neither defines nor uses.
+    unknown_apis: Vec<String>,
     build: Build,
 }
 
 impl<'a> Rendering<'a> {
     fn new(context: &'a Context<'a>, release: &'a Release, version: Version, flags: &'a [String]) -> Self {
-        Rendering { context, release, version, flags, missing: Vec::new(), build: Build::default() }
+        Rendering {
+            context,
+            release,
+            version,
+            flags,
+            missing: Vec::new(),
+            unknown_apis: Vec::new(),
+            build: Build::default(),
+        }
     }
 
     /// Returns the objects, or records why there are none.
@@ -166,9 +194,10 @@ impl<'a> Rendering<'a> {
         let (root, mut command) = (temporary.path(), Command::new(helm));
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         let staged = self.stage(chart, root)?;
+        let reads = if context.sources.reviews { lookup::Reads::of(&staged) } else { Default::default() };
         // Argo CD has no access to the cluster either, but Flux does.
         let is_installation = release.upgrade_flags.as_ref().is_some_and(|flags| flags != self.flags);
-        if is_installation && lookup::is_used(&staged) {
+        if is_installation && reads.calls_lookup {
             self.build.opaque(Opaque::Lookup, Vec::new());
         }
         command.arg(staged);
@@ -177,6 +206,7 @@ impl<'a> Rendering<'a> {
         command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
         let (built_in, [defined, used]) = (capabilities::built_in(self.version), &context.custom_types);
         let types = built_in.iter().chain(defined).chain(used.iter().filter(|_| release.owner.is_some()));
+        self.unknown_apis = reads.apis.into_iter().filter(|api| types.clone().all(|known| known != api)).collect();
         command.args(types.map(|entry| format!("--api-versions={entry}"))).args(self.flags);
         let mut copies = Vec::new();
         for (index, layer) in release.values.iter().enumerate() {

@@ -246,3 +246,28 @@ fn only_a_blank_default_that_a_template_reads_is_a_doubt() {
         assert_eq!(severities(&report, "Invalid value"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_review_includes_the_objects_that_depend_on_an_unknown_api() {
+    let template = format!(
+        "{{{{ if and .Values.db (.Capabilities.APIVersions.Has `db.example.com/v1`) }}}}\n{CLAIM}{{{{ end }}}}"
+    );
+    let files = [("release.yaml", RELEASE), CHART, (TEMPLATE, &template), ("chart/values.yaml", "db: true")];
+    expect(&review(&files, &[("chart/values.yaml", "db: false")]), "data loss", true);
+    expect(&review(&files, &[("chart/values.yaml", "db: yes")]), "data loss", false);
+    expect(&review(&[&files[..], &[(TEMPLATE, CLAIM)]].concat(), &files), "data loss", true);
+    let invalid = review(&files, &[(TEMPLATE, &template.replace("Once", "Twice"))]);
+    assert_eq!(severities(&invalid, "Unsupported value"), ["warning"], "{invalid}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_default_is_known_only_if_all_sources_of_variables_are() {
+    let claim = CLAIM.replace("name: data", "name: '${NAME:=data}'");
+    for (source, is_lost) in [(CONFIG_MAP, true), (VARIABLES, false)] {
+        let files = [("flux.yaml", FLUX), ("vars.yaml", source), ("apps/a.yaml", &claim)];
+        expect(&review(&files, &[("apps/a.yaml", CLAIM)]), "data loss", is_lost);
+        expect(&review(&files, &[]), "data loss", false);
+    }
+}
