@@ -5,7 +5,7 @@
 
 use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, is_ready, orphans};
 use super::obstacles::{End, Obstacle, Record, Standing, obstacle};
-use crate::id::{CLAIM, Id, ROLLBACKS, annotation, is_terminating, text, uid};
+use crate::id::{CLAIM, Id, ROLLBACKS, TENANT, annotation, is_terminating, label, text, uid};
 use crate::scenario::{Cascade, Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::{Accepted, FIELD_MANAGERS};
@@ -242,8 +242,13 @@ impl Ledger {
         if let Some(parent) = &commit.after {
             let approved = annotation(parent, "prune.stanchion.dev/approve").split(',');
             self.condemned.extend(approved.filter(|uid| !uid.is_empty()).map(str::to_owned));
-            for (object, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.records.contains_key(id)) {
-                entry.may_remain |= orphans(parent, object);
+            for (object, entry) in self.entries.iter_mut().filter(|(object, _)| orphans(parent, object)) {
+                // A replication still renders for a deleted Tenant until its cache shows the deletion.
+                let tenant = state.namespace(&object.namespace).map_or("", |namespace| label(namespace, TENANT));
+                let is_departing = !tenant.is_empty() && state.living(&Id::new("Tenant", tenant)).is_none();
+                if entry.records.contains_key(id) || is_departing {
+                    (entry.may_remain, entry.was_kept) = (true, true);
+                }
             }
         }
         let end = match id.kind.as_str() {
