@@ -87,16 +87,18 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
     let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
+    let is_edit = !actions.last().is_some_and(|action| matches!(action.step, Step::Delete(_)));
     // An operator may report that it cannot apply an edit to an immutable field.
     let keeps_immutable = differences.iter().any(|difference| {
-        matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec")) && may_be_intended(difference)
+        matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec"))
+            && may_be_intended(difference, is_edit)
     });
     for difference in differences {
         let is_in_spec = matches!(&difference, Symptom::Field { field, .. } if is_within(field, "spec"));
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference)) {
+        } else if may_be_intended(&difference, is_edit) && (keeps_immutable || !is_setback(&difference)) {
             classified.tolerated.push(difference);
         } else {
             classified.wrong.push(difference);
@@ -118,10 +120,10 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
 }
 
-fn may_be_intended(difference: &Symptom) -> bool {
+fn may_be_intended(difference: &Symptom, is_edit: bool) -> bool {
     match difference {
         // An edit may ask for new credentials.
-        Symptom::Deleted { object } => object.builtin_kind() == "Secret",
+        Symptom::Deleted { object } => is_edit && object.builtin_kind() == "Secret",
         // A deleted claim remains for as long as a Pod uses it.
         Symptom::Field { field, expected: None, .. } if *field == Object::DELETION[1..] => false,
         Symptom::Count { object, actual, expected } if actual > expected => RETAINED.contains(&object.builtin_kind()),
@@ -202,6 +204,7 @@ mod tests {
             ("b1 -b1 a1 a2", vec![count("Service", 1, 0)], 1),
             ("a1 a2", vec![Symptom::Deleted { object: id("PersistentVolumeClaim") }], 1),
             ("a1 a2", vec![Symptom::Deleted { object: id("Secret") }], 0),
+            ("a1 b1 -a1", vec![Symptom::Deleted { object: id("Secret") }], 1),
             ("a1 -a1 a1", vec![count("Secret", 0, 1)], 1),
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),

@@ -84,6 +84,18 @@ impl Monitor {
         Monitor { invariants, objects: BTreeMap::new(), is_active: false, violation: None }
     }
 
+    /// Returns whether the built-in controllers have yet to create the default objects of a namespace. Those belong to the setup.
+    pub fn awaits_defaults(&self) -> bool {
+        let of_kind = |kind| self.objects.values().filter(move |object| object.str_at(&["kind"]) == Some(kind));
+        // The server creates these before the first commit that is recorded.
+        let initial = ["default", "kube-node-lease", "kube-public", "kube-system"];
+        !self.invariants.is_empty()
+            && initial.into_iter().chain(of_kind("Namespace").map(Value::name)).any(|namespace| {
+                let has = |kind, name| of_kind(kind).any(|it| it.name() == name && it.namespace() == namespace);
+                !has("ServiceAccount", "default") || !has("ConfigMap", "kube-root-ca.crt")
+            })
+    }
+
     /// Checks a commit, given the JSON before and after it. `name` describes the object.
     pub fn commit(&mut self, key: &Key, name: &str, versions: [Option<&[u8]>; 2], secrets: &Redactor) {
         if self.invariants.is_empty() || self.violation.is_some() {
@@ -157,6 +169,20 @@ mod tests {
             assert!(check(text).ends_with(expected), "{text}: {}", check(text));
         }
         assert_eq!(check("Db: object.size > 0"), "");
+    }
+
+    #[test]
+    fn the_default_objects_of_every_namespace_precede_the_checks() {
+        let mut monitor = Monitor::new(Arc::new([Invariant::compile("true").unwrap()]));
+        for namespace in ["default", "kube-node-lease", "kube-public", "kube-system"] {
+            for (kind, name) in [("ServiceAccount", "default"), ("ConfigMap", "kube-root-ca.crt")] {
+                assert!(monitor.awaits_defaults());
+                let json =
+                    serde_json::json!({"kind": kind, "metadata": {"namespace": namespace, "name": name}}).to_string();
+                monitor.commit(&Key::from(json.as_str()), "", [None, Some(json.as_bytes())], &Redactor::default());
+            }
+        }
+        assert!(!monitor.awaits_defaults());
     }
 
     #[test]

@@ -232,6 +232,11 @@ impl Run<'_> {
         for action in &self.runner.setup {
             rig::perform(&self.cluster.client, action).await.map_err(|error| Error::Setup(error.into()))?;
         }
+        let awaits_defaults = |run: &Self| run.cluster.interceptor.state().journal.monitor.awaits_defaults();
+        if awaits_defaults(self) {
+            // A policy of the setup can reject them for good.
+            self.wait(|run| !awaits_defaults(run) || run.clock.quiet >= run.patience()).await?;
+        }
         self.cluster.interceptor.state().journal.take_checkpoint();
         self.cluster.interceptor.state().journal.monitor.is_active = true;
         let mut step = 0;

@@ -31,17 +31,19 @@ pub type Fields = BTreeMap<String, Value>;
 
 /// Returns the scalars of a value, except for nulls and those at masked paths.
 pub fn flatten(value: &Value, is_masked: impl Fn(&str) -> bool) -> Fields {
-    let mut fields = flatten_pruned(value, |_| false);
+    let mut fields = flatten_pruned(value, |_| false, |_| false);
     fields.retain(|path, _| !is_masked(path));
     fields
 }
 
-/// Returns the scalars of a value, except for nulls and those at or below masked paths.
-fn flatten_pruned(value: &Value, is_masked: impl Fn(&str) -> bool) -> Fields {
+/// Returns the scalars of a value, except for nulls and those at or below masked paths. An empty map counts as a scalar
+/// where it `is_significant`.
+fn flatten_pruned(value: &Value, is_masked: impl Fn(&str) -> bool, is_significant: impl Fn(&str) -> bool) -> Fields {
     let (mut fields, mut pending) = (Fields::new(), vec![(String::new(), value)]);
     while let Some((path, value)) = pending.pop() {
         match value {
             _ if value.is_null() || is_masked(&path) => {}
+            Value::Object(map) if map.is_empty() && is_significant(&path) => _ = fields.insert(path, value.clone()),
             Value::Object(map) => pending.extend(map.iter().map(|(key, inner)| (format!("{path}.{key}"), inner))),
             Value::Array(list) => pending.extend((0..).zip(list).map(|(i, inner)| (format!("{path}.{i}"), inner))),
             _ => _ = fields.insert(path, value.clone()),

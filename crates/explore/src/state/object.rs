@@ -2,7 +2,7 @@
 
 use super::exact::Exact;
 use super::order::{ORDER, order_field, ordered_lists};
-use super::{Fields, Ignore, differing, flatten_pruned, is_within};
+use super::{Fields, Ignore, differing, flatten_pruned, is_bookkeeping, is_within};
 use crate::checks::Strictness;
 use confidential::{Exposure, mentions_secret};
 use kinds::internal::prerelease::all_groups;
@@ -230,8 +230,10 @@ impl Rules {
 
     /// Returns whether an update counts as a write, which delays the end of its step and is a place for faults.
     pub fn is_change(&self, old: &Object, new: &Object) -> bool {
-        differing(&old.fields, &new.fields)
-            .any(|(path, ..)| self.strictness == Strictness::Strict || !path.ends_with(ORDER))
+        differing(&old.fields, &new.fields).any(|(path, old, new)| {
+            let is_structure = path.ends_with(ORDER) || old.into_iter().chain(new).all(Value::is_object);
+            self.strictness == Strictness::Strict || !is_structure
+        })
     }
 
     /// Adds the literals in a text of the user.
@@ -266,8 +268,9 @@ impl Rules {
         }
         let exposure = Exposure::of_resource(&id.group, &format!("{}s", id.kind.to_lowercase()));
         let incidental = INCIDENTAL.iter().find(|(name, _)| *name == kind).map_or(&[][..], |(_, paths)| paths);
+        let is_headless = value["spec"]["clusterIP"] == "None";
         let is_masked = |path: &str| {
-            incidental.iter().any(|parent| is_within(path, parent))
+            incidental.iter().any(|parent| is_within(path, parent)) && !(is_headless && path == ".spec.clusterIP")
                 || (INCIDENTAL_PARTS.iter().any(|part| path.contains(part)) && !path.ends_with(".hostIPC"))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
@@ -276,7 +279,11 @@ impl Rules {
         let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
         normalize(&mut value, Place { exposure, generation, literals: &self.literals, in_status: false });
-        let mut fields = flatten_pruned(&value, is_masked);
+        // In a custom resource that the operator creates, any empty map can be a switch, as in `selfSigned: {}`.
+        let has_switches =
+            self.strictness == Strictness::Strict && kind.is_empty() && !items(&metadata["ownerReferences"]).is_empty();
+        let is_significant = |path: &str| !is_bookkeeping(path) && (has_switches || matches_all_if_empty(path));
+        let mut fields = flatten_pruned(&value, is_masked, is_significant);
         for (path, keys) in lists {
             let order = order_field(&path, keys, &fields);
             fields.extend(order.filter(|(path, _)| !is_masked(path)));
@@ -295,6 +302,12 @@ impl Rules {
             id,
         })
     }
+}
+
+/// Returns whether a path names a label selector or an item of a list, such as a rule of a NetworkPolicy.
+fn matches_all_if_empty(path: &str) -> bool {
+    let key = path.rsplit('.').next().unwrap_or_default();
+    key.parse::<usize>().is_ok() || key == "selector" || key.ends_with("Selector") && key != "nodeSelector"
 }
 
 /// Returns whether an object is the lock of a leader election.
@@ -421,6 +434,25 @@ pub(crate) fn items(value: &Value) -> &[Value] {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn values_without_content_are_compared_where_they_have_a_meaning() {
+        let rules = Rules { strictness: Strictness::Strict, ..Rules::default() };
+        for (version, kind, spec, differs) in [
+            ("networking.k8s.io/v1", "NetworkPolicy", json!({"ingress": [{}]}), true),
+            ("policy/v1", "PodDisruptionBudget", json!({"selector": {}}), true),
+            ("a.io/v1", "Issuer", json!({"selfSigned": {}}), true),
+            ("v1", "Service", json!({"clusterIP": "None"}), true),
+            ("v1", "Service", json!({"clusterIP": "10.0.0.4"}), false),
+            ("v1", "Pod", json!({"securityContext": {}, "nodeSelector": {}}), false),
+        ] {
+            let metadata = json!({"labels": {}, "ownerReferences": [{"kind": "Db", "name": "a"}]});
+            let [with, without] = [&spec, &Value::Null].map(|spec| {
+                rules.reduce(json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})).unwrap()
+            });
+            assert_eq!(rules.is_change(&with, &without), differs, "{spec}");
+        }
+    }
 
     #[test]
     fn preparations_are_not_work() {
