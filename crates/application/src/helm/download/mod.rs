@@ -13,8 +13,9 @@ mod repository;
 mod tests;
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use self::cache::{Known, Scope};
 pub(crate) use self::error::Error;
@@ -29,8 +30,10 @@ use super::substitute;
 const MAX_ARCHIVE: usize = 20 << 20;
 /// The most concurrent downloads, each of which may hold a large index in memory.
 const MAX_DOWNLOADS: usize = 6;
-/// A host that does not respond can occupy only this many slots.
-const PER_HOST: usize = 2;
+/// A host that does not respond can occupy only this many slots. One party gets all but one of them.
+const PER_HOST: usize = 3;
+/// The longest wait for a party's share. A reconciliation that waits can neither report that nor notice a deletion.
+const MAX_WAIT: Duration = Duration::from_secs(10);
 
 static SLOTS: Slots = Slots::new();
 
@@ -49,7 +52,10 @@ pub(super) async fn chart(
     }
     // A party waits for its own share before it holds anything that others need, including the source.
     let host = format!("host/{}", host_of(&request.location));
-    let _share = SLOTS.acquire(&[(&format!("{party}/{host}"), PER_HOST), (party, MAX_DOWNLOADS / 2)]).await;
+    let share = [(&*format!("{party}/{host}"), PER_HOST - 1), (party, MAX_DOWNLOADS / 2)];
+    let Ok(_share) = timeout(MAX_WAIT, SLOTS.acquire(&share)).await else {
+        return Err(Error::Outage { reason: format!("waiting for the other downloads of {party}"), retry_after: None });
+    };
     let source = scope.source(&request.version);
     let mut source = source.lock().await;
     if let Some(chart) = cached() {
