@@ -130,8 +130,8 @@ pub(crate) struct Deployer {
     pub root_file: Option<PathBuf>,
     /// The paths that it needs in its sources.
     pub paths: Vec<PathBuf>,
-    /// The URL, the revision and the settings of each source that the checkout stands for.
-    pub revisions: BTreeSet<String>,
+    /// The URL, the revision and the settings of each source that the checkout stands for, with each path that is read there.
+    pub revisions: BTreeSet<(String, String)>,
     /// The deploying object, followed by the sources, the ConfigMaps and the Secrets that it refers to.
     pub settings: Vec<Manifest>,
     /// The objects that its previous settings yield from the current files, if those settings differ.
@@ -177,6 +177,17 @@ impl Deployer {
     /// Returns whether a deployer of the current revision takes its place. Any can take that of a root.
     pub fn is_succeeded_by(&self, new: &Deployer) -> bool {
         self.tool == Tool::User || self.name == new.name
+    }
+
+    /// Returns whether `new` reads other files than the checkout can show, because it stands for the sources of both. The
+    /// objects of a source that is only added or only removed are known, unless it has the values for another.
+    pub fn is_repointed_by(&self, new: &Deployer) -> bool {
+        let [removed, added] = [&self.revisions - &new.revisions, &new.revisions - &self.revisions];
+        let shares_values =
+            |it: &Deployer| list(&it.object, &["spec", "sources"]).iter().any(|source| source.get("ref").is_some());
+        let [before, after] = [self, new].map(|it| BTreeSet::from_iter(it.revisions.iter().map(|(source, _)| source)));
+        removed.iter().any(|(old, _)| added.iter().any(|(new, _)| old != new))
+            || before != after && !before.is_empty() && !after.is_empty() && (shares_values(self) || shares_values(new))
     }
 
     /// Returns whether it has read a file, or the chart that contains it.

@@ -1,6 +1,7 @@
 //! The result of building kustomizations and rendering charts.
 
 use super::RemoteChart;
+use super::build_options::BuildOption;
 use super::paths::Names;
 use super::source_paths::SourcePath;
 use crate::coverage::Gap;
@@ -30,8 +31,8 @@ pub(super) struct Build {
     /// The local charts whose defaults are known to be overridden.
     pub configured_charts: HashSet<PathBuf>,
     pub source_paths: Vec<SourcePath>,
-    /// The entries for files outside their kustomization's directory, which need a build option in Argo CD.
-    pub unrestricted: Vec<Place>,
+    /// The entries of kustomizations that need a build option in Argo CD.
+    pub options: Vec<(BuildOption, Place)>,
     /// Whether a Flux Kustomization or an Argo CD Application deploys a path of this repository, even an unknown one.
     pub uses_repository: bool,
     /// The uncertainty that remains after reading a deployer's declaration.

@@ -4,7 +4,7 @@ use super::deployments::{Deployments, Node, site_below};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
-use super::{Build, Built, Context, argo, flux, interim, snapshot, source_paths};
+use super::{Build, Built, Context, flux, interim, snapshot, source_paths};
 use crate::finding::Finding;
 use crate::input::Manifest;
 use crate::input::files::{self, KUSTOMIZATIONS};
@@ -64,8 +64,8 @@ pub(super) fn assemble(
     if live().any(|node| node.unset.as_ref().is_some_and(|(_, names)| !names.is_empty())) {
         installation.read_gate(objects());
     }
-    let restriction =
-        live().any(|node| !node.build.unrestricted.is_empty()).then(|| argo::restriction(objects())).flatten();
+    let options: HashSet<_> = live().flat_map(|node| &node.build.options).map(|(option, _)| *option).collect();
+    let disabled: HashMap<_, _> = options.into_iter().filter_map(|it| Some((it, it.severity(objects())?))).collect();
 
     let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
     let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
@@ -106,9 +106,9 @@ pub(super) fn assemble(
         node.build.unevaluated.clear();
         let deployer = Arc::new(deployer);
 
-        node.build
-            .findings
-            .extend(restriction.iter().flat_map(|it| argo::report_restriction(&node.build.unrestricted, *it)));
+        for (option, place) in &node.build.options {
+            node.build.findings.extend(disabled.get(option).map(|severity| option.finding(place, *severity)));
+        }
         if let Some((flux, unset)) = node.unset {
             flux::report_variables(&flux, unset, &declared, &installation, &mut missing_sources, &mut node.build);
         }

@@ -2,6 +2,7 @@
 
 mod argo;
 mod build;
+mod build_options;
 mod cache;
 mod clusters;
 mod deployments;

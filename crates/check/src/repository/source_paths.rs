@@ -96,12 +96,12 @@ pub(super) fn normalize(url: &str) -> String {
 
 /// Adds a finding for each path of a build that was not found, and returns the sources of the others. `all` are the
 /// paths of all builds.
-pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) -> BTreeSet<String> {
+pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) -> BTreeSet<(String, String)> {
     let mut revisions = BTreeSet::new();
     for SourcePath { source, path, missing } in &std::mem::take(&mut build.source_paths) {
         let Some(finding) = missing else {
             let settings = object::json::to_string(&source.settings.clone().into());
-            revisions.insert(format!("{} {} {settings}", source.url, source.revision));
+            revisions.insert((format!("{} {} {settings}", source.url, source.revision), path.clone()));
             continue;
         };
         let [found, absent] = [false, true].map(|is_missing| {

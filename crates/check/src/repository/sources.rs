@@ -1,6 +1,7 @@
 //! The sources of objects, and the ones that each deploying object names.
 
 use super::argo::{self, Target};
+use super::build_options::BuildOption;
 use super::fields::{given, is_true, list, text};
 use super::flux::{self, Kustomization, Scan};
 use super::helm::{self, Owner, Release};
@@ -325,7 +326,7 @@ impl<'a> Declared<'a> {
                     overlay.plan.layers.label =
                         Some(format!("built for {} in {}", source.owner.title, manifest.file()));
                     overlay.namespace = namespace.to_owned();
-                    self.build.unrestricted.extend(overlay.plan.unrestricted.first().cloned());
+                    self.build.options.extend(BuildOption::of(&overlay.plan));
                     self.sources.push(Source::Overlay(Box::new(overlay)));
                 }
             }
@@ -414,7 +415,13 @@ impl<'a> Declared<'a> {
         let fault = |(file, text): (&PathBuf, _)| {
             Finding::in_file(Severity::Error, &context.names.of(file), 0, format!("{text} ({label})"))
         };
-        let faults = faults.filter(|_| flux.mirrors_repository(references)).map(fault).collect();
+        let inflation = overlay.plan.charts.first().map(|chart| {
+            chart.entry.place.finding(
+                Severity::Error,
+                format!("Flux builds without --enable-helm, so helmCharts fails; use a HelmRelease ({label})"),
+            )
+        });
+        let faults = faults.map(fault).chain(inflation).filter(|_| flux.mirrors_repository(references)).collect();
         overlay.plan.layers.label = Some(flux.manifest.unknowns.restore(&label));
         Overlay { place, flux: Some(flux), faults, ..overlay }
     }

@@ -46,6 +46,8 @@ pub(super) struct Successors<'a> {
     affected: HashSet<usize>,
     /// The addresses of the previous deployers that are deleted although their parents do not prune them.
     deleted: HashSet<usize>,
+    /// The names of the deployers of both revisions that can delete objects, and of their ancestors.
+    deleting: HashSet<&'a str>,
 }
 
 /// Returns the name by which a deployer is recognized in another revision. The roots of a site count as one, because
@@ -80,12 +82,14 @@ impl<'a> Successors<'a> {
         for (deployer, site) in current.iter().copied() {
             by_name.entry((site, name(deployer))).or_default().push(deployer);
         }
+        let deleting = old.deployers.iter().chain(new.deployers).filter(|deployer| deployer.may_delete());
         Successors {
             pairing,
             by_name,
             predecessors: groups[0].keys().copied().collect(),
             affected,
             deleted: HashSet::new(),
+            deleting: deleting.flat_map(|deployer| deployer.lineage()).map(|deployer| deployer.name.as_str()).collect(),
         }
     }
 
@@ -112,6 +116,11 @@ impl<'a> Successors<'a> {
             (old.name == new.name, has_same_parent, old.object == new.object, new.extent == Extent::Failed)
         };
         self.by_name.get(&(self.pairing.site(old), name(old)))?.iter().copied().max_by_key(likeness)
+    }
+
+    /// Returns whether a change to the source of a deployer can delete objects, directly or through the deployers that it applies.
+    pub fn may_delete(&self, name: &str) -> bool {
+        self.deleting.contains(name)
     }
 
     /// Returns whether the previous revision has a current deployer too.

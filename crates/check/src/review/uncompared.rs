@@ -13,7 +13,6 @@ use crate::proof::Doubt;
 use crate::references;
 use crate::repository::understood;
 use object::Value;
-use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 const DOCUMENTS: [&str; 10] = ["adoc", "drawio", "gif", "jpeg", "jpg", "md", "pdf", "png", "rst", "svg"];
@@ -71,7 +70,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         };
         found.extend(reason.map(|reason| about(new, &new.site, reason)));
     }
-    found.extend(of_values(review, edits));
+    found.extend(of_values(successors, edits));
     found.extend(of_settings(review, successors));
     let entries = review.new.entries.iter().filter(|entry| !entry.deployer.is_unused());
     let controllers: Vec<&Entry> = entries.filter(|entry| loss::may_create_data(&entry.manifest.value)).collect();
@@ -80,7 +79,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
             found.push(of_controller(entry, &entry.deployer.site));
         }
     }
-    found.extend(of_files(review, edits, &controllers));
+    found.extend(of_files(review, successors, edits, &controllers));
     found.sort_by_key(|uncompared| uncompared.finding.severity == Severity::Note);
     found
 }
@@ -138,7 +137,7 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
         return Some((Severity::Warning, reason.to_owned()));
     }
-    let may_delete = old.may_delete() || new.may_delete();
+    let may_delete = successors.may_delete(&old.name);
     if successors.is_affected(old) {
         return Some(affecting(old.opaque.first()?.description(), may_delete));
     }
@@ -150,9 +149,7 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
         let reason = "Flux ignores the edit of its chart until the version changes; raise it, or set reconcileStrategy: Revision";
         return Some((Severity::Warning, reason.to_owned()));
     }
-    // The checkout stands for both sources. The objects of one that is only added or only removed are known.
-    let is_replaced = !old.revisions.is_subset(&new.revisions) && !new.revisions.is_subset(&old.revisions);
-    is_replaced.then(|| affecting("the URL, the revision or the files of its source", may_delete))
+    old.is_repointed_by(new).then(|| affecting("the URL, the revision or the files of its source", may_delete))
 }
 
 /// Returns why the objects of a current deployer are not all listed.
@@ -167,12 +164,13 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
     let kind = *new.opaque.first()?;
     // The failure is only a note if the previous revision has it too, but it hides every fault of the edit.
     if has_predecessor && kind == Opaque::Build && new.extent == Extent::Failed {
-        return Some((Severity::Warning, affecting(kind.description(), new.may_delete()).1));
+        return Some((Severity::Warning, affecting(kind.description(), successors.may_delete(&new.name)).1));
     }
     // Any other unknown part can only add objects.
     let is_altered = new.opaque.iter().any(|kind| kind.alters_known_objects() || *kind == Opaque::Ignored);
     let may_remove = has_predecessor && (new.extent == Extent::Failed || is_altered);
-    (may_remove || !kind.alters_known_objects()).then(|| affecting(kind.description(), may_remove && new.may_delete()))
+    (may_remove || !kind.alters_known_objects())
+        .then(|| affecting(kind.description(), may_remove && successors.may_delete(&new.name)))
 }
 
 /// Returns why the edit of a root that nothing is known to deploy was not even validated.
@@ -222,13 +220,11 @@ fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Unco
 }
 
 /// Returns the objects in which an unknown value changes, if data depends on that value.
-fn of_values<'a>(review: &Review<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
-    let deleting = review.new.deployers.iter().filter(|deployer| deployer.may_delete());
-    let deleting: HashSet<&str> = deleting.map(|deployer| deployer.name.as_str()).collect();
+fn of_values<'a>(successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
     let mut found = Vec::new();
     for edit in edits.hidden().filter(|edit| !edit.entry.deployer.is_unused()) {
         let Entry { manifest, deployer, .. } = edit.entry;
-        let deploys = deleting.contains(&*manifest.qualified_name());
+        let deploys = successors.may_delete(&manifest.qualified_name());
         let is_forced = deployer.request(manifest).update == Update::Force;
         if edit.fields.iter().any(|field| loss::may_depend_on(&manifest.value, field, deploys, is_forced)) {
             found.push(about_object(&edit.entry, &deployer.site, affecting(Opaque::Values.description(), true)));
@@ -239,7 +235,12 @@ fn of_values<'a>(review: &Review<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> 
 }
 
 /// Returns the changed files that an unknown part may read without naming them.
-fn of_files<'a>(review: &Review<'a>, edits: &Edits<'a>, controllers: &[&Entry<'a>]) -> Vec<Uncompared<'a>> {
+fn of_files<'a>(
+    review: &Review<'a>,
+    successors: &Successors<'a>,
+    edits: &Edits<'a>,
+    controllers: &[&Entry<'a>],
+) -> Vec<Uncompared<'a>> {
     let current = review.new.deployers.iter().map(|deployer| (&**deployer, &deployer.site));
     let previous = review.old.deployers.iter().map(|deployer| (&**deployer, review.pairing.site(deployer)));
     let deployers: Vec<_> =
@@ -250,7 +251,7 @@ fn of_files<'a>(review: &Review<'a>, edits: &Edits<'a>, controllers: &[&Entry<'a
             name: deployer.name.clone(),
             site,
             kind: *kind,
-            may_delete: deployer.may_delete(),
+            may_delete: successors.may_delete(&deployer.name),
         };
         // A chart that was rendered has named all of its files.
         let kinds =

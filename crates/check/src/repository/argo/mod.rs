@@ -13,9 +13,9 @@ use super::plan::kustomization_file;
 use super::source_paths::GitSource;
 use super::{Build, Context, paths, understood, wildcard};
 use crate::coverage::Gap;
-use crate::finding::{Finding, Severity};
+use crate::finding::Severity;
 use crate::input::Manifest;
-use crate::input::place::{Fragment, Place};
+use crate::input::place::Fragment;
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use object::selector::Labels;
@@ -104,25 +104,6 @@ pub(super) fn targets(
         targets.extend(target);
     }
     targets
-}
-
-/// Returns the severity of a file outside its kustomization's directory, or `None` if the repository allows those.
-pub(super) fn restriction<'a>(manifests: impl Iterator<Item = &'a Manifest>) -> Option<Severity> {
-    let mut severity = Severity::Note;
-    for manifest in manifests.filter(|manifest| !crate::input::is_crd(&manifest.value)) {
-        if json::to_string(&manifest.value).contains("LoadRestrictionsNone") {
-            return None;
-        }
-        if manifest.name() == "argocd-cm" {
-            severity = Severity::Warning;
-        }
-    }
-    Some(severity)
-}
-
-pub(super) fn report_restriction(entries: &[Place], severity: Severity) -> Vec<Finding> {
-    let message = "Argo CD reads a file outside the kustomization's directory only if kustomize.buildOptions has --load-restrictor LoadRestrictionsNone";
-    entries.iter().map(|place| place.finding(severity, message)).collect()
 }
 
 impl Application {

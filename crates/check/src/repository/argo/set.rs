@@ -34,7 +34,7 @@ pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) -> String {
 pub(in crate::repository) fn generate(
     context: &Context<'_>,
     manifest: &Manifest,
-    revisions: &mut BTreeSet<String>,
+    revisions: &mut BTreeSet<(String, String)>,
     build: &mut Build,
 ) -> Vec<Application> {
     let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec").unwrap_or(&Value::Null));
@@ -63,7 +63,7 @@ pub(in crate::repository) fn generate(
         let parameters = generators.evaluate(generator);
         let Generators { syntax, assumes_cluster: is_open, is_approximate, assumes_globbing, revisions: read, .. } =
             generators;
-        revisions.extend(read.iter().map(|revision| format!("{position} {revision}")));
+        revisions.extend(read.iter().map(|revision| (format!("{position} {revision}"), String::new())));
         let common_doubt = (is_approximate || assumes_globbing).then_some(Doubt::UnknownParameters);
         let instantiate = |parameters: &Value| {
             let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());

@@ -271,3 +271,18 @@ fn a_default_is_known_only_if_all_sources_of_variables_are() {
         expect(&review(&files, &[]), "data loss", false);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn only_a_configured_argo_cd_renders_the_charts_of_a_kustomization() {
+    let plain = CONFIG_MAP.replace("settings", "argocd-cm");
+    let enabled = format!("{plain}data: {{kustomize.buildOptions: --enable-helm}}");
+    let inflating = "resources: [a.yaml]\nhelmCharts: [{name: db, repo: 'https://charts.example'}]";
+    for (deployer, settings, expected) in
+        [(FLUX, &enabled, &["error"][..]), (APPLICATION, &plain, &["warning"]), (APPLICATION, &enabled, &[])]
+    {
+        let report =
+            review(&[("shop.yaml", deployer), ("apps/a.yaml", settings)], &[("apps/kustomization.yaml", inflating)]);
+        assert_eq!(severities(&report, "--enable-helm"), expected, "{report}");
+    }
+}

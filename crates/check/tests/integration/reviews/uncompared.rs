@@ -232,3 +232,29 @@ fn an_edited_chart_is_not_compared_without_a_new_version() {
         );
     }
 }
+
+#[test]
+fn each_source_has_its_own_revision() {
+    let application =
+        |sources: &str| APPLICATION.replace("source: {path: apps}", &format!("sources: [{{path: apps}}, {sources}]"));
+    for (old, new, is_unknown) in [
+        ("{path: db}", "{path: db, targetRevision: next}", true),
+        ("{path: db, targetRevision: next}", "{path: db}", true),
+        ("{path: db}", "{path: ./db}", false),
+        ("", "{path: db, targetRevision: next}", false),
+    ] {
+        let files = [("shop.yaml", &*application(old)), ("apps/a.yaml", CONFIG_MAP), ("db/a.yaml", CLAIM)];
+        expect(&review(&files, &[("shop.yaml", &application(new))]), "can delete objects", is_unknown);
+    }
+}
+
+#[test]
+fn a_parent_can_delete_objects_through_its_children() {
+    let passive = APPLICATION.replace("prune: true", "");
+    let root =
+        passive.replace("name: shop", "name: root").replace("path: apps", "path: children, targetRevision: main");
+    for (child, may_delete) in [(APPLICATION, true), (&passive, false)] {
+        let files = [("root.yaml", &*root), ("children/shop.yaml", child), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("root.yaml", &root.replace("main", "next"))]), "can delete objects", may_delete);
+    }
+}

@@ -1,0 +1,48 @@
+//! The features of kustomize that Argo CD enables only through `kustomize.buildOptions`.
+
+use super::plan::Plan;
+use crate::finding::{Finding, Severity};
+use crate::input::place::Place;
+use crate::input::{Manifest, is_crd};
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum BuildOption {
+    Unrestricted,
+    Helm,
+}
+
+impl BuildOption {
+    /// Returns the options that a build needs, each with the first entry that needs it.
+    pub fn of(plan: &Plan) -> impl Iterator<Item = (BuildOption, Place)> {
+        let outside = plan.unrestricted.first().map(|place| (BuildOption::Unrestricted, place.clone()));
+        outside.into_iter().chain(plan.charts.first().map(|chart| (BuildOption::Helm, chart.entry.place.clone())))
+    }
+
+    /// Returns the severity of its use, or `None` if the repository enables it.
+    pub fn severity<'a>(self, manifests: impl Iterator<Item = &'a Manifest>) -> Option<Severity> {
+        let word = match self {
+            BuildOption::Unrestricted => "LoadRestrictionsNone",
+            BuildOption::Helm => "enable-helm",
+        };
+        let mut severity = Severity::Note;
+        for manifest in manifests.filter(|manifest| !is_crd(&manifest.value)) {
+            if object::json::to_string(&manifest.value).contains(word) {
+                return None;
+            }
+            if manifest.name() == "argocd-cm" {
+                severity = Severity::Warning;
+            }
+        }
+        Some(severity)
+    }
+
+    pub fn finding(self, place: &Place, severity: Severity) -> Finding {
+        let (feature, flag) = match self {
+            BuildOption::Unrestricted => {
+                ("reads a file outside the kustomization's directory", "--load-restrictor LoadRestrictionsNone")
+            }
+            BuildOption::Helm => ("renders helmCharts", "--enable-helm"),
+        };
+        place.finding(severity, format!("Argo CD {feature} only if kustomize.buildOptions has {flag}"))
+    }
+}
