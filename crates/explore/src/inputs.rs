@@ -34,6 +34,20 @@ pub(crate) fn fresh(actions: &[Action]) -> Vec<Action> {
     fresh
 }
 
+/// Returns the steps up to a sample, and the later ones that add objects and replace none. The operator may need those
+/// before it acts on the sample.
+pub(crate) fn around(actions: &[Action], sample: usize) -> Vec<Action> {
+    let mut steps = actions[..=sample].to_vec();
+    for action in actions[sample + 1..].iter().take_while(|it| !matches!(it.step, Step::Delete(_))) {
+        let applied = || steps.iter().flat_map(|step| &step.manifests);
+        let mut new = action.manifests.iter().filter(|it| applied().all(|old| old.object != it.object)).peekable();
+        if new.peek().is_some() && new.all(|it| !applied().any(|old| old.declares(&it.id))) {
+            steps.push(action.clone());
+        }
+    }
+    steps
+}
+
 /// Returns a text that is equal for steps that apply and delete the same manifests in the same order.
 pub(crate) fn key(actions: &[Action]) -> String {
     let mut key = String::new();
@@ -185,6 +199,15 @@ mod tests {
         ] {
             assert_eq!(key(&fresh(&steps(given))), key(&steps(expected)), "{given}");
             assert_eq!(has_history(&steps(given)), given != expected, "{given}");
+        }
+    }
+
+    #[test]
+    fn a_sample_is_edited_among_the_objects_that_follow_it() {
+        for (given, expected) in
+            [("a1 b1", "a1 b1"), ("a1 a2 b1 b2 a1", "a1 b1"), ("s1+a1 s1+b1", "s1+a1 s1+b1"), ("a1 -a1 b1", "a1")]
+        {
+            assert_eq!(key(&around(&steps(given), 0)), key(&steps(expected)), "{given}");
         }
     }
 

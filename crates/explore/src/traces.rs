@@ -1,6 +1,7 @@
 //! Rebuilds the final objects from traces, and compares them.
 
 use crate::Error;
+use crate::checks::Strictness;
 use crate::state::{Baseline, Checkpoint, Ignore, ORDER, Object, Rules, Symptom, is_volatile, is_within, text};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -32,7 +33,7 @@ pub struct Comparison {
 
 /// Compares a trace with references. Differences between the references are masked.
 pub fn compare(references: &[PathBuf], trace: &Path, ignore: Vec<Ignore>) -> Result<Comparison, Error> {
-    let rules = Rules { ignore, ..Rules::default() };
+    let rules = Rules { ignore, strictness: Strictness::Lenient, ..Rules::default() };
     let expected = references.iter().map(|path| read(path, &rules)).collect::<Result<Vec<_>, _>>()?;
     let actual = read(trace, &rules)?;
     if references.iter().any(|path| path.canonicalize().ok() == trace.canonicalize().ok()) {

@@ -77,9 +77,9 @@ impl History<'_> {
         cases
     }
 
-    /// Returns the user's steps up to the sample, followed by the edit.
+    /// Returns the steps that prepare the sample, followed by the edit.
     fn steps(&self, case: &Case) -> Result<Vec<Action>, Error> {
-        let mut actions = self.given.sequence.actions[..=case.sample].to_vec();
+        let mut actions = inputs::around(&self.given.sequence.actions[..self.given.declarative_steps()], case.sample);
         actions.extend(case.candidate.edit.as_ref().map(|edit| actions[case.sample].edited(edit)).transpose()?);
         Ok(actions)
     }
@@ -119,7 +119,8 @@ impl History<'_> {
                 Comparison::Impossible(Failure { symptoms, unresolved }) => {
                     match symptoms.first().filter(|it| !it.is_rejected_step()) {
                         Some(symptom) => {
-                            let direct = [&actions[..case.sample], &actions[step - 1..step]].concat();
+                            let mut direct = actions[..edit_step - 1].to_vec();
+                            direct[case.sample] = actions[step - 1].clone();
                             return self.judge_failure(&direct, symptom);
                         }
                         // The revert must still repair what the edit has broken.

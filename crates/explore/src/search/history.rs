@@ -263,9 +263,13 @@ impl<'a> History<'a> {
     pub fn works(&self, run: &Recording) -> bool {
         let runs = self.given.runs.read();
         let strictness = self.search.runner.rules.strictness;
+        let has_resource = |run: &Recording| {
+            run.checkpoints.iter().flat_map(|state| &state.objects).any(|object| object.id.builtin_kind().is_empty())
+        };
+        let is_idle = !has_resource(run) && has_resource(&runs[0]);
         run.unresolved.is_subset(&runs[0].unresolved)
             && never_ready(&run.checkpoints, strictness).is_subset(&never_ready(&runs[0].checkpoints, strictness))
-            && (!reference::children(run).is_empty() || reference::children(&runs[0]).is_empty())
+            && (is_idle || !reference::children(run).is_empty() || reference::children(&runs[0]).is_empty())
     }
 
     /// Runs some steps, waits for `--patience` after the last, and returns the run if it has the symptom.

@@ -292,7 +292,7 @@ impl Rules {
         Some(Object {
             uid: text(&metadata["uid"]).to_owned(),
             has_generated_name: !prefix.is_empty() && id.name.len() == prefix.len().min(58) + 5,
-            is_derived: is_derived(&id, &metadata),
+            is_derived: is_derived(&id, &metadata, self.strictness),
             bears_data: DATA_KINDS.contains(&kind)
                 || self.data_kinds.iter().any(|it| it.eq_ignore_ascii_case(&id.kind)),
             revision: 0,
@@ -321,12 +321,18 @@ pub(crate) fn is_volatile(text: &str) -> bool {
     VOLATILE.as_ref().is_some_and(|volatile| volatile.is_match(text))
 }
 
-fn is_derived(id: &Id, metadata: &Value) -> bool {
+fn is_derived(id: &Id, metadata: &Value, strictness: Strictness) -> bool {
     let is_workload = |owner: &Value| matches!(text(&owner["apiVersion"]), "apps/v1" | "batch/v1");
     match id.builtin_kind() {
         "Pod" | "ReplicaSet" | "Job" => items(&metadata["ownerReferences"]).iter().any(is_workload),
         "PersistentVolume" => metadata["annotations"]["pv.kubernetes.io/provisioned-by"].is_string(),
         "ConfigMap" => id.name == "kube-root-ca.crt",
+        // An operator writes them itself for a Service without a selector.
+        "Endpoints" | "EndpointSlice" if strictness == Strictness::Strict && id.path() != "default/kubernetes" => {
+            let label = |key| text(&metadata["labels"][key]);
+            label("endpoints.kubernetes.io/managed-by") == "endpoint-controller"
+                || label("endpointslice.kubernetes.io/managed-by").ends_with("-controller.k8s.io")
+        }
         kind => matches!(kind, "ControllerRevision" | "Endpoints" | "EndpointSlice" | "IPAddress"),
     }
 }
@@ -451,6 +457,23 @@ mod tests {
                 rules.reduce(json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})).unwrap()
             });
             assert_eq!(rules.is_change(&with, &without), differs, "{spec}");
+        }
+    }
+
+    #[test]
+    fn only_the_endpoints_of_built_in_controllers_are_derived() {
+        for (kind, manager, expected) in [
+            ("Endpoints", "endpoint-controller", true),
+            ("Endpoints", "", false),
+            ("EndpointSlice", "endpointslicemirroring-controller.k8s.io", true),
+            ("EndpointSlice", "db.example.com", false),
+        ] {
+            let metadata = json!({"labels": {format!("{}.kubernetes.io/managed-by", kind.to_lowercase()): manager}});
+            assert_eq!(
+                is_derived(&Id::of(&json!({"kind": kind})), &metadata, Strictness::Strict),
+                expected,
+                "{manager}"
+            );
         }
     }
 
