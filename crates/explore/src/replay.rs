@@ -107,7 +107,7 @@ impl Replay {
         if !(1..=VERSION).any(|version| value["stanchionReplay"] == version) {
             return Err(Error::Expected("a replay file with `stanchionReplay: 1` or `2`").into());
         }
-        let replay: Replay = serde_json::from_value(value)?;
+        let replay: Replay = serde_path_to_error::deserialize(value)?;
         let fits = |it: &Perturbation| {
             it.last_step() <= replay.scenario.steps.len()
                 && match it.fault {
@@ -130,6 +130,12 @@ impl Replay {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_invalid_value_is_reported_with_its_key() {
+        let error = Replay::parse(b"stanchionReplay: 1\nscenario:\n  operator:\n").unwrap_err().to_string();
+        assert!(error.starts_with("scenario.operator: "), "{error}");
+    }
 
     const FIXTURE: &str = include_str!("../fixtures/replay-1.yaml");
     const SECOND: &str = include_str!("../fixtures/replay-2.yaml");
