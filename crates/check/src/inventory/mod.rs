@@ -24,6 +24,7 @@ use crate::secrets::Secrets;
 use object::Value;
 use object::internal::version::Version;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
 /// The objects of a repository, with their deployers.
@@ -67,6 +68,11 @@ pub struct Listing<'a> {
 }
 
 impl Inventory {
+    /// Returns the files of a reviewed work tree that are neither checked nor read by a build, relative to its top.
+    pub fn unchecked_files(&self) -> impl Iterator<Item = &Path> {
+        self.files.iter().filter(|(_, file)| !file.is_checked && !file.is_read).map(|(path, _)| path.as_path())
+    }
+
     /// Returns the findings of reading and building the objects, without the values of Secrets.
     pub fn findings(&self) -> Vec<Finding> {
         let mut findings = self.input.findings.clone();

@@ -5,7 +5,7 @@ use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
 use super::{Build, Built, Context, flux, interim, snapshot, source_paths};
-use crate::finding::Finding;
+use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::files::{self, KUSTOMIZATIONS};
 use crate::inventory::{Deployer, Opaque, Site, Tool};
@@ -109,7 +109,11 @@ pub(super) fn assemble(
         for (option, place) in &node.build.options {
             node.build.findings.extend(disabled.get(option).map(|severity| option.finding(place, *severity)));
         }
-        if let Some((flux, unset)) = node.unset {
+        if let Some((flux, mut unset)) = node.unset {
+            // The parent that would deploy it may add the variables.
+            if deployer.is_unreached() {
+                unset.iter_mut().for_each(|it| it.finding.severity = Severity::Note);
+            }
             flux::report_variables(&flux, unset, &declared, &installation, &mut missing_sources, &mut node.build);
         }
         findings.extend(node.build.findings.drain(..).map(|finding| (finding, deployer.doubt)));

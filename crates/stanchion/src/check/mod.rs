@@ -249,7 +249,10 @@ fn read_previous(
     // A change must be able to repair a file that cannot be read, and to add the first objects.
     previous.input.findings.retain(|finding| !finding.is_missing_input());
     note!("comparing with {}", revision.commit);
-    let uncompared = revision.uncompared(&sources.paths, configuration)?;
+    if !revision.is_merge_base {
+        note!("this clone has no merge base, so later changes to {base} appear as reverted");
+    }
+    let uncompared = revision.uncompared(&previous, &sources.paths, configuration)?;
     let findings = uncompared.iter().map(|(path, reason)| not_compared(path, reason, &mut settings.accepted));
     Ok((Some(previous), findings.collect()))
 }

@@ -1,7 +1,8 @@
 //! Reads a repository as it was at a Git revision.
 
-use ::check::internal::{Configuration, Sources};
+use ::check::internal::{Configuration, Inventory, Sources};
 use object::{Value, yaml};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -31,6 +32,8 @@ pub enum Error {
 pub struct Revision {
     /// The commit, abbreviated.
     pub commit: String,
+    /// False if the commit is the named one only because the clone has no merge base.
+    pub is_merge_base: bool,
     /// The paths of the submodules that have changed since, and whose earlier commits are not available.
     unread: Vec<String>,
     /// The canonical top of the user's work tree.
@@ -53,7 +56,8 @@ impl Revision {
         let top = Path::new(&top).canonicalize()?;
         let named = git(&top, &["rev-parse", "--verify", "--end-of-options", &format!("{revision}^{{commit}}")], None)?;
         let named = named.map_err(|_| Error::UnknownRevision(revision.to_owned()))?;
-        let commit = git(&top, &["merge-base", &named, "HEAD"], None)?.unwrap_or(named);
+        let merge_base = git(&top, &["merge-base", &named, "HEAD"], None)?;
+        let (is_merge_base, commit) = (merge_base.is_ok(), merge_base.unwrap_or(named));
 
         let directory = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
         let (copy, index) = (directory.path().canonicalize()?.join("base"), directory.path().join("index"));
@@ -65,13 +69,29 @@ impl Revision {
         if top.join(&configuration).is_file() {
             std::fs::copy(top.join(configuration), copy.join(".git/config"))?;
         }
-        Ok(Revision { commit: commit.chars().take(12).collect(), unread, top, copy, _directory: directory })
+        Ok(Revision {
+            commit: commit.chars().take(12).collect(),
+            is_merge_base,
+            unread,
+            top,
+            copy,
+            _directory: directory,
+        })
     }
 
     /// Returns the paths whose changes a comparison with the copy does not show, each with the reason and the remedy.
-    pub fn uncompared(&self, paths: &[PathBuf], configuration: Option<&Path>) -> Result<Vec<(String, String)>, Error> {
+    pub fn uncompared(
+        &self,
+        previous: &Inventory,
+        paths: &[PathBuf],
+        configuration: Option<&Path>,
+    ) -> Result<Vec<(String, String)>, Error> {
         let reason = "the submodule has changed, which can delete data, and its previous commit is not available; fetch that commit";
         let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
+        let reason = "the change removes or renames this path, which can delete data; check a directory that both revisions have";
+        found.extend(
+            self.former_paths(previous, paths).iter().map(|path| (path.display().to_string(), reason.to_owned())),
+        );
         let in_copy = |path: &PathBuf| {
             Configuration::find(&self.copy.join(path.canonicalize().ok()?.strip_prefix(&self.top).ok()?))
         };
@@ -94,6 +114,32 @@ impl Revision {
             found.push((file.display().to_string(), reason));
         }
         Ok(found)
+    }
+
+    /// Returns the removed paths with manifests that the same command may have named before the change. A new path can be
+    /// any of them under another name, and a pattern such as `apps/*` names only those that remain.
+    fn former_paths<'a>(&self, previous: &'a Inventory, paths: &[PathBuf]) -> BTreeSet<&'a Path> {
+        let checked = Vec::from_iter(paths.iter().flat_map(|path| path.canonicalize()));
+        let has_new =
+            checked.iter().flat_map(|path| path.strip_prefix(&self.top)).any(|path| !self.copy.join(path).exists());
+        let is_visible = |path: &Path| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"."));
+        let fits_pattern = |removed: &Path| {
+            let siblings = std::fs::read_dir(self.top.join(removed).with_file_name("")).into_iter().flatten().flatten();
+            let siblings = siblings.filter(|it| is_visible(it.file_name().as_ref())).map(|it| it.path());
+            let is_directory = self.copy.join(removed).is_dir();
+            let mut alike = siblings
+                .filter(|it| if is_directory { it.is_dir() } else { it.extension() == removed.extension() })
+                .peekable();
+            alike.peek().is_some() && alike.all(|sibling| checked.iter().any(|path| path.starts_with(&sibling)))
+        };
+        let is_manifest = |file: &&Path| {
+            is_visible(file)
+                && file.extension().is_some_and(|it| ["yaml", "yml", "json"].iter().any(|known| it == *known))
+        };
+        let outermost = |file: &'a Path| file.ancestors().take_while(|path| !self.top.join(path).exists()).last();
+        let mut removed = BTreeSet::from_iter(previous.unchecked_files().filter(is_manifest).filter_map(outermost));
+        removed.retain(|path| has_new || fits_pattern(path));
+        removed
     }
 
     /// Returns the starts of absolute file names in the copy and in the work tree.

@@ -742,3 +742,18 @@ fn a_named_link_has_its_own_target_in_each_revision() {
     std::os::unix::fs::symlink("v2", &link).unwrap();
     repository.expect("--strict --base HEAD live", 1, &["data loss", "1 to delete", "PersistentVolumeClaim/a/data"]);
 }
+
+#[test]
+#[ignore = "needs git"]
+fn a_checked_path_cannot_be_renamed_or_removed_unnoticed() {
+    let files =
+        [("apps/a/a.yaml", &*config_map("a")), ("apps/b/b.yaml", &config_map("b")), ("apps/db/a.yaml", &claim("1Gi"))];
+    let repository = Repository::new(&files);
+    repository.commit();
+    std::fs::rename(repository.root.path().join("apps/db"), repository.root.path().join("store")).unwrap();
+    for (arguments, code) in [("store", 1), ("apps/a apps/b", 1), ("apps/a", 0), ("--accept apps/db store", 0)] {
+        let mut check = repository.command(PROGRAM);
+        let output = check.args(["check", "--strict", "--base", "HEAD"]).args(arguments.split(' ')).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
+    }
+}
