@@ -23,8 +23,14 @@ pub(crate) fn fresh(actions: &[Action]) -> Vec<Action> {
         }
         // A new version takes the place of the old one, which keeps the order of dependencies.
         let place = fresh.iter().rposition(|earlier| earlier.overlaps(&action)).map_or(fresh.len(), |index| index + 1);
+        let deletes_namespace = |name: &str| {
+            matches!(action.step, Step::Delete(_))
+                && action.manifests.iter().any(|it| it.id.builtin_kind() == "Namespace" && it.id.name == name)
+        };
         for earlier in &mut fresh {
-            earlier.manifests.retain(|manifest| !action.declares(&manifest.id));
+            earlier
+                .manifests
+                .retain(|manifest| !action.declares(&manifest.id) && !deletes_namespace(&manifest.id.namespace));
         }
         if matches!(action.step, Step::Apply(_)) {
             fresh.insert(place, action);
@@ -209,6 +215,14 @@ mod tests {
         {
             assert_eq!(key(&around(&steps(given), 0)), key(&steps(expected)), "{given}");
         }
+    }
+
+    #[test]
+    fn deleting_a_namespace_removes_its_manifests() {
+        let namespace = Manifest::of("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}");
+        let inner = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a, namespace: shop}}");
+        let apply = Action::new(Step::Apply("a".into()), vec![namespace.clone(), inner]);
+        assert!(fresh(&[apply, Action::new(Step::Delete("b".into()), vec![namespace])]).is_empty());
     }
 
     #[test]

@@ -42,6 +42,10 @@ impl Transition<'_> {
     pub fn judge(&self, fault: Option<&Fault>, strictness: Strictness) -> Judgement {
         let Transition { baseline, steps, before, after, .. } = self;
         let mut differences = baseline.judge(steps.clone(), before, after);
+        // Of two steps that overlap, the second can make the work of the first unnecessary.
+        if strictness == Strictness::Strict && steps.len() == 1 {
+            differences.extend(baseline.skipped(steps.start, before, after));
+        }
         let mut judgement = Judgement::default();
         if let Some(fault) = fault {
             if !fault.allows_detours() {

@@ -241,6 +241,10 @@ impl Run<'_> {
         self.cluster.interceptor.state().journal.monitor.is_active = true;
         let mut step = 0;
         while step <= self.actions.len() {
+            if self.guide.is_some_and(|guide| guide.baseline.restarts_pods(step)) {
+                // An annotation such as restartedAt has whole seconds, and has to differ from that of the previous step.
+                self.wait(|run| run.clock.elapsed >= Duration::from_secs(1)).await?;
+            }
             if let Some(perturbation) = self.trial.map(|it| it.perturbation).filter(|it| it.step == step) {
                 let steps = self.perturb(perturbation).await?;
                 step = steps.end;

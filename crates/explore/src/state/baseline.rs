@@ -4,6 +4,7 @@ use super::copies::mismatched_copies;
 use super::generated::{Generated, misrendered};
 use super::loss::Losses;
 use super::names::Names;
+use super::skipped::Work;
 use super::view::{View, count, shown};
 use super::wording::misworded;
 use super::{Fields, Id, ORDER, Object, Symptom, differing, is_bookkeeping, is_within, text};
@@ -114,6 +115,20 @@ impl Baseline {
     /// Finds the generated values and Pod templates that a run has changed needlessly while it took `steps`.
     pub fn rewritten(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Symptom> {
         self.generated().rewritten(steps, &View::new(after, &self.names))
+    }
+
+    /// Finds the work of a step that a run has omitted, although its final state is right.
+    pub fn skipped(&self, step: usize, before: &Checkpoint, after: &Checkpoint) -> Vec<Symptom> {
+        self.work(step).skipped(&View::new(before, &self.names), &View::new(after, &self.names))
+    }
+
+    /// Returns whether a step restarts Pods without any other change of their workload.
+    pub fn restarts_pods(&self, step: usize) -> bool {
+        self.work(step).restarts().next().is_some()
+    }
+
+    fn work(&self, step: usize) -> Work<'_> {
+        Work(self.runs.iter().filter_map(|run| run.get(step.checked_sub(1)?..)?.first_chunk()).collect())
     }
 
     /// Finds the workloads whose Pods the operator has stopped during `steps`, although every reference leaves them running.

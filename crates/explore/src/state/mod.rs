@@ -10,6 +10,7 @@ mod names;
 mod object;
 mod order;
 mod readiness;
+mod skipped;
 mod symptom;
 mod view;
 mod wording;
