@@ -142,6 +142,8 @@ pub(crate) struct Deployer {
     pub packaging: Option<Packaging>,
     /// An ApplicationSet generates it for the clusters that match any of these.
     pub cluster_selectors: Vec<Labels>,
+    /// Whether the `applicationsSync` of an ApplicationSet is known to take precedence over its controller's policy.
+    pub has_own_policy: bool,
     /// Whether it fails on a namespaced object without a namespace.
     pub requires_namespace: bool,
 }
@@ -515,6 +517,7 @@ impl Deployer {
                 let cascades = finalizers.iter().any(|name| name.starts_with("resources-finalizer.argocd.argoproj.io"));
                 cascades && !has_argo_option(object, "Delete=false") && !is_kept_by_helm && !is_crd(object)
             }
+            (Tool::ArgoSet, Removal::Prune) if !self.has_own_policy => true,
             (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]
                 .contains(&text(&self.object, &["spec", "syncPolicy", "applicationsSync"])),
             (Tool::Helm, _) => !is_kept_by_helm,

@@ -4,7 +4,7 @@ use super::deployments::{Deployments, Node, site_below};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
-use super::{Build, Built, Context, flux, interim, snapshot, source_paths};
+use super::{Build, Built, Context, argo, flux, interim, snapshot, source_paths};
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::files::{self, KUSTOMIZATIONS};
@@ -66,6 +66,8 @@ pub(super) fn assemble(
     }
     let options: HashSet<_> = live().flat_map(|node| &node.build.options).map(|(option, _)| *option).collect();
     let disabled: HashMap<_, _> = options.into_iter().filter_map(|it| Some((it, it.severity(objects())?))).collect();
+    let has_policy = |node: &Node| node.deployer.object.at(&["spec", "syncPolicy", "applicationsSync"]).is_some();
+    let has_own_policy = live().any(has_policy) && argo::allows_own_policy(objects());
 
     let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
     let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
@@ -74,8 +76,11 @@ pub(super) fn assemble(
     let mut findings: Vec<(Finding, Option<Doubt>)> = Vec::new();
     let mut missing_sources = HashSet::new();
     for (position, mut node) in nodes.into_iter().enumerate().filter(|(_, node)| is_live(node)) {
-        let mut deployer =
-            Deployer { extent: node.build.extent(parents.contains(&position)), ..Deployer::clone(&node.deployer) };
+        let mut deployer = Deployer {
+            extent: node.build.extent(parents.contains(&position)),
+            has_own_policy,
+            ..Deployer::clone(&node.deployer)
+        };
         deployer.parent = node.parent.and_then(|parent| deployers.get(&parent)).cloned();
         let (site, doubt) = match &deployer.parent {
             Some(parent) => (site_below(&parent.site, deployer.tool, node.destination.as_deref()), parent.doubt),

@@ -3,7 +3,7 @@
 //! Any other field makes its deployer unknown. Add a field here only together with the code that reads it, or if it has
 //! no such effect.
 
-use super::fields::{entries, list};
+use super::fields::{entries, list, text};
 use crate::field;
 use object::Value;
 
@@ -93,10 +93,18 @@ pub(crate) fn uncomparable_edit(kind: &str, old: &Value, new: &Value) -> Option<
         };
         after.iter().any(|new| new.path == old.path && has_all(new))
     };
+    // The existing Applications of such an ApplicationSet may keep their previous settings, including pruning.
+    let holds_template = ["create-only", "create-delete"]
+        .contains(&text(new, &["spec", "syncPolicy", "applicationsSync"]))
+        || !list(new, &["spec", "ignoreApplicationDifferences"]).is_empty();
     let is_uncomparable = |leaf: &&Leaf| match leaf.type_name {
         Some(LIVE) => !before.contains(leaf) || !after.contains(leaf),
         Some(HOLD) => !after.contains(leaf) && !is_extended(leaf),
-        _ => false,
+        _ => {
+            holds_template
+                && ["spec.template", "spec.syncPolicy.preserve"].iter().any(|start| leaf.path.starts_with(start))
+                && !(before.contains(leaf) && after.contains(leaf))
+        }
     };
     before.iter().chain(&after).find(is_uncomparable).map(|leaf| leaf.path.clone())
 }

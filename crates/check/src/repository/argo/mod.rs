@@ -7,7 +7,7 @@ mod set;
 
 pub(super) use set::{cluster_name, generate};
 
-use super::fields::{entries, given, is_true, list, merge, scalar, text};
+use super::fields::{entries, given, is_true, list, merge, nodes, scalar, text};
 use super::helm::{Location, Owner, Release, RemoteChart};
 use super::plan::kustomization_file;
 use super::source_paths::GitSource;
@@ -104,6 +104,15 @@ pub(super) fn targets(
         targets.extend(target);
     }
     targets
+}
+
+/// Returns whether the repository lets ApplicationSets choose their policy, in Argo CD's parameters or Helm values. The
+/// controller ignores `applicationsSync` once it has a policy of its own, which its chart has long set by default.
+pub(super) fn allows_own_policy<'a>(manifests: impl Iterator<Item = &'a Manifest>) -> bool {
+    const KEY: &str = "applicationsetcontroller.enable.policy.override";
+    let all = manifests.flat_map(|manifest| nodes(&manifest.value, |_, _| false));
+    let mut settings = all.filter(|(key, _)| *key == KEY).map(|(_, value)| value).peekable();
+    settings.peek().is_some() && settings.all(|value| value.as_bool() == Some(true) || value.as_str() == Some("true"))
 }
 
 impl Application {

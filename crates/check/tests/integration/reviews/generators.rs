@@ -95,3 +95,42 @@ fn a_git_generator_has_nested_files_and_a_revision() {
         expect(&review(&files, &[("set.yaml", &set.replace(from, to))]), "not compared: ApplicationSet", is_unknown);
     }
 }
+
+fn set_with(setting: &str) -> String {
+    format!(
+        "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {{name: all, namespace: argocd}}
+spec:
+  {setting}
+  generators: [{{list: {{elements: [{{name: shop}}]}}}}]
+  template:
+    metadata: {{name: '{{{{name}}}}'}}
+    spec: {{destination: {{name: prod, namespace: a}}, source: {{path: apps}}, syncPolicy: {{automated: {{prune: true}}}}}}
+"
+    )
+}
+
+#[test]
+fn the_policy_of_a_set_protects_only_if_its_controller_allows_that() {
+    let set = set_with("syncPolicy: {applicationsSync: create-update}");
+    for (parameter, is_lost) in [("policy: sync", true), ("enable.policy.override: 'true'", false)] {
+        let parameters = format!("{CONFIG_MAP}data: {{applicationsetcontroller.{parameter}}}");
+        let files = [("set.yaml", &*set), ("parameters.yaml", &parameters), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("set.yaml", &set.replace("shop", "store"))]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn an_edit_of_a_template_may_not_reach_the_existing_applications() {
+    for (setting, is_unknown) in [
+        ("syncPolicy: {applicationsSync: create-only}", true),
+        ("ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]", true),
+        ("", false),
+    ] {
+        let set = set_with(setting);
+        let report =
+            review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("set.yaml", &set.replace("true", "false"))]);
+        expect(&report, "spec.template depends on the state", is_unknown);
+    }
+}
