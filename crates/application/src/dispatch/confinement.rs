@@ -68,7 +68,7 @@ impl Writer<'_> {
     pub(super) async fn check_restorable(&self, object: &Identity) -> Result<(), Error> {
         match !self.is_confined() && object.namespace != self.home() && self.locate(object, false).await?.is_foreign {
             true => {
-                let message = "its namespace belongs to another tenant, so it is not restored; \
+                let message = "the namespace belongs to another tenant, so nothing is restored in it; \
                     an administrator can deploy it with `stanchion app restart`";
                 Err(Error::request(object, Status::new(403, "Forbidden", message).into()))
             }

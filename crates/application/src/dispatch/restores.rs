@@ -53,7 +53,12 @@ impl Writer<'_> {
         let Some(saved) = saved.filter(|_| cluster.is_empty() && !namespace.is_empty()) else { return Ok(()) };
         let namespaces = self.fleet.client_as("", None).map_err(Error::Cluster)?.api(&NAMESPACES);
         let Some(namespace) = namespaces.find("", namespace).await? else { return Ok(()) };
-        saved.check(&namespace).map_err(|cause| Error::Unrestored { what, cause })
+        saved.check(&namespace).map_err(|cause| Error::Unrestored { what, cause })?;
+        // Repeating a successful version only heals it. The namespace may have moved before the backup.
+        match Identity::of(&namespace).filter(|_| self.restored_in(cluster).is_some_and(|it| it.has_succeeded)) {
+            Some(namespace) => self.check_restorable(&namespace).await,
+            None => Ok(()),
+        }
     }
 
     /// Checks that `createNamespace` may apply to a missing namespace. That of a tenant would come back as an ordinary one, which
