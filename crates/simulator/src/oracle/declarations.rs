@@ -42,6 +42,7 @@ pub enum Cluster {
 }
 
 /// A manifest in the spec of a parent.
+#[derive(Clone)]
 pub struct Item {
     pub parent: Id,
     pub parent_uid: String,
@@ -108,6 +109,12 @@ pub fn is_ready(state: &State, id: &Id) -> bool {
 pub fn orphans(replication: &Value, id: &Id) -> bool {
     let blocks = items(replication, "/spec/resources").iter().filter(|block| block_policy(block).keeps);
     blocks.flat_map(|block| items(block, "/rawItems")).map(Id::of).any(|it| it.kind == id.kind && it.name == id.name)
+}
+
+/// Returns whether an Application has the Helm release of an item. It then adopts the object, even without declaring it.
+pub fn has_release(application: &Value, item: &Item) -> bool {
+    let mut releases = items(application, "/spec/components").iter().filter(|it| it["type"] == "helmchart");
+    releases.any(|release| release["name"].as_str() == item.defined_by.as_deref())
 }
 
 /// One rendering of a block: its tenant and its namespace, either of which can be empty.

@@ -3,7 +3,7 @@
 //! A controller may act on any state since the last calm moment. The ledger therefore remembers whether an object was
 //! deletable at some time since then, and forgets that at the next calm moment.
 
-use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, is_ready, orphans};
+use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, has_release, is_ready, orphans};
 use super::obstacles::{End, Obstacle, Record, Standing, obstacle};
 use crate::id::{CLAIM, Id, ROLLBACKS, TENANT, annotation, is_terminating, label, text, uid};
 use crate::scenario::{Cascade, Operation, Semantics};
@@ -11,6 +11,7 @@ use crate::state::{Commit, State};
 use crate::user::{Accepted, FIELD_MANAGERS};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 /// The parts of an input on which the declarations or the obstacles depend.
 const INPUT_FIELDS: [&str; 6] = [
@@ -281,6 +282,9 @@ impl Ledger {
             }
             // A new parent of the same name has yet to adopt the object.
             record.is_applied &= state.get(parent).is_some();
+            if let Some(owner) = state.living(parent).filter(|it| has_release(it, &record.item)) {
+                uid(owner).clone_into(&mut Rc::make_mut(&mut record.item).parent_uid);
+            }
         }
         self.declarations = declarations(state);
         for Declaration { id, cluster, tenant, item } in &self.declarations {
