@@ -110,7 +110,7 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
     let is_edit = !actions.last().is_some_and(|action| matches!(action.step, Step::Delete(_)));
     // An operator may report that it cannot apply an edit to an immutable field.
     let keeps_immutable = differences.iter().any(|difference| {
-        matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec"))
+        matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec") && !is_within(field, "spec.template.metadata"))
             && may_be_intended(difference, is_edit)
     });
     for difference in differences {
@@ -146,6 +146,12 @@ fn may_be_intended(difference: &Symptom, is_edit: bool) -> bool {
         Symptom::Deleted { object } => is_edit && object.builtin_kind() == "Secret",
         // A deleted claim remains for as long as a Pod uses it.
         Symptom::Field { field, expected: None, .. } if *field == Object::DELETION[1..] => false,
+        // The time of a restart, as `kubectl rollout restart` leaves it.
+        Symptom::Field { field, actual: Some(time), expected: None, .. }
+            if time == "\"*\"" && is_within(field, "spec.template.metadata.annotations") =>
+        {
+            true
+        }
         Symptom::Count { object, actual, expected } if actual > expected => RETAINED.contains(&object.builtin_kind()),
         Symptom::Count { object, .. } => object.builtin_kind() == "Job",
         Symptom::Field { field, actual: Some(_), expected: Some(_), .. } if is_within(field, "status.conditions") => {

@@ -33,6 +33,9 @@ const INCIDENTAL: [(&str, &[&str]); 8] = [
 const INCIDENTAL_PARTS: [&str; 6] =
     ["/last-applied", "/last-handled", ".kube-api-access-", ".podIP", ".hostIP", ".resourceVersion"];
 
+/// The start of the addresses that simulated Pods get.
+const POD_NETWORK: &str = "10.244.";
+
 /// The annotations in which kopf records the attempts of its handlers.
 const KOPF_ANNOTATIONS: &str = ".metadata.annotations.kopf.zalando.org/";
 
@@ -284,6 +287,12 @@ impl Rules {
             self.strictness == Strictness::Strict && kind.is_empty() && !items(&metadata["ownerReferences"]).is_empty();
         let is_significant = |path: &str| !is_bookkeeping(path) && (has_switches || matches_all_if_empty(path));
         let mut fields = flatten_pruned(&value, is_masked, is_significant);
+        if matches!(kind, "Endpoints" | "EndpointSlice") {
+            fields
+                .values_mut()
+                .filter(|it| text(it).starts_with(POD_NETWORK))
+                .for_each(|address| *address = "*".into());
+        }
         for (path, keys) in lists {
             let order = order_field(&path, keys, &fields);
             fields.extend(order.filter(|(path, _)| !is_masked(path)));

@@ -107,7 +107,11 @@ impl Symptom {
 
     /// Returns whether waiting cannot repair it.
     pub(crate) fn is_final(&self) -> bool {
-        matches!(self, Symptom::Deleted { .. } | Symptom::Created { .. }) || self.invariant().is_some()
+        match self {
+            Symptom::Deleted { .. } => true,
+            Symptom::Created { actual, expected, .. } => actual > expected,
+            _ => self.invariant().is_some(),
+        }
     }
 
     /// Returns whether one occurrence is too serious for a pass.
