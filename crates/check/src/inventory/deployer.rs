@@ -460,6 +460,15 @@ impl Deployer {
         type_of(&self.object).2 == "HelmRelease" && (self.release() != new.release() || is_renamed && !is_updated)
     }
 
+    /// Returns the name under which the cluster records its objects. Two deployers with one record prune each other's.
+    pub fn record_name(&self) -> String {
+        if type_of(&self.object).2 != "HelmRelease" {
+            return self.name.clone();
+        }
+        let [name, _, storage] = self.release();
+        format!("the release {storage}/{name}")
+    }
+
     /// Returns the name, the namespace and the storage namespace of a HelmRelease's release.
     fn release(&self) -> [String; 3] {
         let field = |key| given(&self.object, &["spec", key]);

@@ -32,7 +32,7 @@ const FIELDS: &[(&str, &str)] = &[
     // Each generated Application is looked up by itself, which covers the templates.
     ("ApplicationSet", "generators:Generator template templatePatch goTemplate goTemplateOptions applyNestedSelectors"),
     ("ApplicationSet", "syncPolicy:SetPolicy strategy preservedFields:Hold ignoreApplicationDifferences:Hold"),
-    ("SetPolicy", "applicationsSync preserveResourcesOnDeletion"),
+    ("SetPolicy", "applicationsSync:Hold preserveResourcesOnDeletion"),
     ("Generator", "list:List clusters:Clusters git:Git matrix:Matrix merge:Merge selector"),
     // These are reported as gaps.
     ("Generator", "clusterDecisionResource plugin pullRequest scmProvider"),

@@ -12,7 +12,9 @@ use crate::inventory::{Deployer, Entry, Extent, FileState, Opaque, Site, Tool, U
 use crate::proof::Doubt;
 use crate::references;
 use crate::repository::understood;
+use crate::unknown::has_placeholder;
 use object::Value;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 const DOCUMENTS: [&str; 10] = ["adoc", "drawio", "gif", "jpeg", "jpg", "md", "pdf", "png", "rst", "svg"];
@@ -55,7 +57,7 @@ type Reason = (Severity, String);
 
 /// Returns everything that was not compared. A name can occur twice, and then its first and most severe reason counts.
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
-    let mut found = Vec::new();
+    let mut found = of_namesakes(review);
     for old in review.old.deployers.iter().filter(|deployer| !deployer.is_unused()) {
         let current = successors.of(old).filter(|new| new.name == old.name).unwrap_or(old);
         found.extend(
@@ -190,6 +192,37 @@ fn of_approximation(review: &Review, new: &Deployer) -> Option<Reason> {
     });
     own.map(|kind| affecting(kind.description(), false))
         .or_else(|| Some((Severity::Note, inherited?.reason().to_owned())))
+}
+
+/// Returns the deployers that have several different declarations, if the change adds, edits or removes one. Any of them can
+/// be the one in effect.
+fn of_namesakes<'a>(review: &Review<'a>) -> Vec<Uncompared<'a>> {
+    let mut records = BTreeMap::<_, [Vec<&Deployer>; 2]>::new();
+    for (index, revision) in [review.old, review.new].into_iter().enumerate() {
+        for deployer in revision.deployers.iter().map(|deployer| &**deployer) {
+            // Generated Applications can have the same name only because their cluster's name is unknown.
+            let Some(parent) = deployer.parent.as_deref().filter(|_| {
+                !deployer.is_unreached()
+                    && !has_placeholder(deployer.object.name())
+                    && deployer.doubt != Some(Doubt::UnknownParameters)
+            }) else {
+                continue;
+            };
+            // A release is stored in its destination, and any other record beside the deployer.
+            let holder = if deployer.tool == Tool::Helm { deployer } else { parent };
+            let site = if index == 0 { review.pairing.site(holder) } else { &holder.site };
+            records.entry((site, deployer.record_name())).or_default()[index].push(deployer);
+        }
+    }
+    let is_among = |one: &Deployer, all: &[&Deployer]| {
+        all.iter().any(|it| it.name == one.name && it.object.get("spec") == one.object.get("spec"))
+    };
+    let found = records.iter().filter_map(|((site, name), [old, new])| {
+        let changed = new.iter().find(|it| !is_among(it, old)).or(old.iter().find(|it| !is_among(it, new)))?;
+        let is_contested = [old, new].iter().any(|all| all.iter().any(|it| !is_among(it, &all[..1])));
+        is_contested.then(|| about(changed, site, affecting(&format!("one of several declarations of {name}"), true)))
+    });
+    found.collect()
 }
 
 /// Returns the deployers, the sources and the objects with an edited setting whose effect only the cluster can show.

@@ -118,6 +118,8 @@ fn the_policy_of_a_set_protects_only_if_its_controller_allows_that() {
         let parameters = format!("{CONFIG_MAP}data: {{applicationsetcontroller.{parameter}}}");
         let files = [("set.yaml", &*set), ("parameters.yaml", &parameters), ("apps/a.yaml", CLAIM)];
         expect(&review(&files, &[("set.yaml", &set.replace("shop", "store"))]), "data loss", is_lost);
+        // Wherever it has protected Applications, removing it deletes them.
+        assert_eq!(severities(&review(&files, &[("set.yaml", &set_with(""))]), "not compared"), ["warning"]);
     }
 }
 

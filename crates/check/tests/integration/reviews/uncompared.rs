@@ -258,3 +258,28 @@ fn a_parent_can_delete_objects_through_its_children() {
         expect(&review(&files, &[("root.yaml", &root.replace("main", "next"))]), "can delete objects", may_delete);
     }
 }
+
+#[test]
+fn two_declarations_of_one_deployer_can_prune_each_other() {
+    let root = APPLICATION.replace("name: shop", "name: root").replace("path: apps", "path: children");
+    let release = format!("{RELEASE}  releaseName: store\n");
+    let repointed = APPLICATION.replace("path: apps", "path: wiki");
+    for (original, copy, collides) in [
+        (APPLICATION, repointed.clone(), true),
+        (APPLICATION, repointed.replace("name: shop", "name: wiki"), false),
+        (&release, release.replace("{name: shop", "{name: wiki"), true),
+        (RELEASE, RELEASE.replace("{name: shop", "{name: wiki"), false),
+    ] {
+        let files = [
+            ("children/b.yaml", &*copy),
+            ("root.yaml", &root),
+            ("children/a.yaml", original),
+            ("apps/a.yaml", CLAIM),
+            ("wiki/a.yaml", CONFIG_MAP),
+        ];
+        let [one, both] = [&files[1..], &files].map(repository);
+        for (old, new, expected) in [(&one, &both, collides), (&both, &one, collides), (&both, &both, false)] {
+            expect(&compare(old.path(), new.path()), "several declarations", expected);
+        }
+    }
+}
