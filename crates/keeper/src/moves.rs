@@ -106,12 +106,19 @@ struct Target {
 
 /// The reason why a restored parent creates and adopts nothing in a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the backup is from before its namespace left tenant {tenant:?}; restore it while the namespace is in that tenant, \
-     or set the annotation {TARGET_TENANTS} of its parent to \"\" to continue"
-)]
-pub struct Reassigned {
-    tenant: String,
+pub enum Reassigned {
+    /// The namespace has left this tenant since the backup.
+    #[error(
+        "the backup is from before its namespace left tenant {0:?}; restore it while the namespace is in that tenant, \
+         or set the annotation {TARGET_TENANTS} of its parent to \"\" to continue"
+    )]
+    Since(String),
+    /// It was not in the parent's tenant at the time of the backup either, so its owners may have deleted the object.
+    #[error(
+        "its namespace belongs to another tenant; restore it from the backup, \
+         or set the annotation {TARGET_TENANTS} of its parent to \"\" to create it"
+    )]
+    Foreign,
 }
 
 impl SavedTenants {
@@ -139,7 +146,7 @@ impl SavedTenants {
             Some((saved, tenant))
                 if saved.tenant != tenant || !["", &saved.last_move].contains(&last_move(namespace)) =>
             {
-                Err(Reassigned { tenant: saved.tenant.clone() })
+                Err(Reassigned::Since(saved.tenant.clone()))
             }
             _ => Ok(()),
         }

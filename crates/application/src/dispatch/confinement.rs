@@ -64,11 +64,16 @@ impl Writer<'_> {
         Ok(if self.is_confined() { self.fleet.site(name)? } else { self.site(name)? }.cluster)
     }
 
+    /// Returns whether only the Application's trust lets it write an object, which is in another tenant.
+    pub(super) async fn is_trusted_in_other_tenant(&self, object: &Identity) -> Result<bool, Error> {
+        Ok(!self.is_confined() && namespace_of(object) != self.home() && self.locate(object, false).await?.is_foreign)
+    }
+
     /// Checks that healing does not restore an object in another tenant, which may have taken the namespace's name since.
     pub(super) async fn check_restorable(&self, object: &Identity) -> Result<(), Error> {
-        match !self.is_confined() && object.namespace != self.home() && self.locate(object, false).await?.is_foreign {
+        match self.is_trusted_in_other_tenant(object).await? {
             true => {
-                let message = "the namespace belongs to another tenant, so nothing is restored in it; \
+                let message = "its namespace belongs to another tenant, so it is not restored; \
                     an administrator can deploy it with `stanchion app restart`";
                 Err(Error::request(object, Status::new(403, "Forbidden", message).into()))
             }

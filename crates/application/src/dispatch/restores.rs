@@ -6,6 +6,7 @@
 
 use client::Patch;
 use client::resources::{NAMESPACES, ROLE_BINDINGS};
+use keeper::internal::moves::Reassigned;
 use keeper::internal::prune::Rules;
 use keeper::internal::restore::{self, Edits};
 use keeper::internal::velero::Search;
@@ -47,18 +48,19 @@ impl Writer<'_> {
         self.fleet.journal.restored_version(self.owner).filter(|_| cluster.is_empty())
     }
 
-    /// Checks that a restored Application may create or adopt `what` in a namespace, whose tenant may have changed since the backup.
+    /// Checks that a restored Application may create or adopt `what` in a namespace, whose tenant may have changed before or
+    /// since the backup.
     pub(crate) async fn check_tenant(&self, cluster: &str, namespace: &str, what: String) -> Result<(), Error> {
         let saved = self.fleet.journal.saved_tenants(self.owner);
         let Some(saved) = saved.filter(|_| cluster.is_empty() && !namespace.is_empty()) else { return Ok(()) };
         let namespaces = self.fleet.client_as("", None).map_err(Error::Cluster)?.api(&NAMESPACES);
         let Some(namespace) = namespaces.find("", namespace).await? else { return Ok(()) };
-        saved.check(&namespace).map_err(|cause| Error::Unrestored { what, cause })?;
-        // Repeating a successful version only heals it. The namespace may have moved before the backup.
-        match Identity::of(&namespace).filter(|_| self.restored_in(cluster).is_some_and(|it| it.has_succeeded)) {
-            Some(namespace) => self.check_restorable(&namespace).await,
-            None => Ok(()),
-        }
+        let is_foreign = match Identity::of(&namespace) {
+            Some(id) => self.is_trusted_in_other_tenant(&id).await?,
+            None => false,
+        };
+        let verdict = saved.check(&namespace).and(if is_foreign { Err(Reassigned::Foreign) } else { Ok(()) });
+        verdict.map_err(|cause| Error::Unrestored { what, cause })
     }
 
     /// Checks that `createNamespace` may apply to a missing namespace. That of a tenant would come back as an ordinary one, which
