@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use client::{Patch, PatchParams};
+use keeper::internal::moves::Reassigned;
 use keeper::internal::{Cleanup, Location, is_authorized, namespace_of};
 use keeper::tracking::{MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX};
 use keeper::{Cluster, Identity};
@@ -72,6 +73,9 @@ impl Writer<'_> {
     /// Checks that healing does not restore an object in another tenant, which may have taken the namespace's name since.
     pub(super) async fn check_restorable(&self, object: &Identity) -> Result<(), Error> {
         match self.is_trusted_in_other_tenant(object).await? {
+            true if self.fleet.journal.saved_tenants(self.owner).is_some() => {
+                Err(Error::request(object, Status::new(403, "Forbidden", Reassigned::Foreign.to_string()).into()))
+            }
             true => {
                 let message = "its namespace belongs to another tenant, so it is not restored; \
                     an administrator can deploy it with `stanchion app restart`";
