@@ -176,6 +176,9 @@ pub const DRIFT_CORRECTED: &str = "DriftCorrected";
 /// The condition and the Event about a declared change that is not applied, because it would destroy data.
 #[doc(hidden)]
 pub const DATA_KEPT: &str = "DataKept";
+/// The Event about an object that stays unexpectedly, and the condition about those that an edit has left in another tenant.
+#[doc(hidden)]
+pub const ORPHANED: &str = "Orphaned";
 
 /// The field of the status with the `count` of held objects, and the first of these `objects`.
 pub(crate) const HELD_DELETIONS: &str = "heldDeletions";

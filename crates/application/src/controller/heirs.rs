@@ -24,7 +24,7 @@ use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::spec;
-use crate::api::status::AppPhase;
+use crate::api::status::{AppPhase, ORPHANED};
 use crate::api::view::{SpecView, StatusView};
 use crate::dispatch::located;
 use crate::gc::garbage::{Garbage, Item};
@@ -108,7 +108,7 @@ impl Controller {
             item.facts = survey.facts;
             if let Some(reason) = survey.message.filter(|_| survey.facts.has_contender) {
                 let message = format!("keeping {}: {reason}", located(&item.entry));
-                self.record_event(application, EventType::Warning, "Orphaned", &message);
+                self.record_event(application, EventType::Warning, ORPHANED, &message);
             }
         }
         if garbage.items.iter().any(|item| item.facts.has_contender) {

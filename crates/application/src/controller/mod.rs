@@ -276,6 +276,8 @@ impl controller::Controller for Controller {
         let Listed { trackers, copies, .. } = self.take_listed(&key);
         self.fleet.journal.open(&key, object.seen(), copies);
         let outcome = self.sync_application(object, state, trackers).await;
+        // A deletion or a failure ends before the status is assessed.
+        self.report_orphans(object.seen());
         self.fleet.journal.close(&key);
         let again = outcome?;
         self.collect_parts(&key).await?;

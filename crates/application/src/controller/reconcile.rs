@@ -15,7 +15,7 @@ use super::restart::Restart;
 use super::{Controller, is_edited, is_ignored};
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::status::{AppPhase, DRIFT_CORRECTED, Status};
+use crate::api::status::{AppPhase, DRIFT_CORRECTED, ORPHANED, Status};
 use crate::api::view::StatusView;
 use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
@@ -133,6 +133,11 @@ impl Controller {
             Box::pin(self.diagnose(pass, None, &dispatcher, false)).await;
         }
         self.report_releases(application, &dispatcher);
+        match self.report_orphans(application) {
+            Some(message) => pass.status.condition(ORPHANED, true, "InAnotherTenant", &message),
+            None if !runtime::status::is_observed(application) => pass.status.drop_conditions(&[ORPHANED]),
+            None => {}
+        }
         self.report_drift(application, &mut pass.status);
         self.report_held(application, &dispatcher.trackers, &mut pass.status);
         if let Err(stopped) = outcome {
@@ -186,6 +191,25 @@ impl Controller {
             let reason = if *stage == "Parsed" { "Parse" } else { stage };
             self.record_event(application, EventType::Warning, &format!("Failed{reason}"), why);
         }
+    }
+
+    /// Emits an Event about the objects that were left in another tenant, and returns its message.
+    pub(super) fn report_orphans(&self, application: &Value) -> Option<String> {
+        const MOST_NAMED: usize = 10;
+        let mut objects = self.fleet.journal.take_foreign(&client::cache::key(application));
+        if objects.is_empty() {
+            return None;
+        }
+        objects.sort();
+        let others = objects.split_off(objects.len().min(MOST_NAMED)).len();
+        objects.extend((others > 0).then(|| format!("and {others} more")));
+        let message = format!(
+            "an Application deletes nothing in another tenant, so these objects and any access that they grant \
+             stay until you delete them: {}",
+            objects.join(", ")
+        );
+        self.record_event(application, EventType::Warning, ORPHANED, &message);
+        Some(message)
     }
 
     /// Emits an Event for each drift correction, and keeps the latest in a condition.

@@ -14,7 +14,7 @@ use runtime::status::is_deleted;
 
 use super::cause::{self, Origin};
 use super::write::{Writer, exactly, patching};
-use super::{Error, described};
+use super::{Error, described, located};
 use crate::api::auto_rollback::AutoRollback;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
@@ -83,7 +83,7 @@ impl Writer<'_> {
     pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
         let guard = Guard::default();
         let facts = self.facts(entry, live, &guard.rules).await?;
-        Ok(self.execute(entry, live, facts.content, removal::decide(&facts, &guard)).await?)
+        Ok(self.execute(entry, live, facts, removal::decide(&facts, &guard)).await?)
     }
 
     /// Returns the permission to delete an object in order to create it again.
@@ -189,7 +189,7 @@ impl Writer<'_> {
         &self,
         entry: &Entry,
         live: &Value,
-        content: Content,
+        Facts { content, standing, .. }: Facts,
         verdict: Verdict,
     ) -> Result<bool, Error> {
         // The object may have been found in another version than the recorded one.
@@ -217,6 +217,10 @@ impl Writer<'_> {
                     patch.set_at(&["metadata", "annotations", KEEP], "true".into());
                 }
                 let patch = patch.unwrap_or_else(|| without_owner(live));
+                // If the response is lost, no later attempt finds the object to be the Application's.
+                if standing == Standing::Foreign {
+                    self.fleet.journal.note_foreign(self.owner, located(entry));
+                }
                 cluster.patch(id, &Patch::Merge(patch), &patching(false)).await.map(|_| true)
             }
             Some(_) if is_deleted(live) => return Ok(false),

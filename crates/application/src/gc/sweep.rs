@@ -158,10 +158,10 @@ impl Dispatcher<'_> {
         let removals =
             items.iter().filter(|(item, _)| due.contains(&item.entry.key())).filter_map(|(item, verdict)| {
                 let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };
-                let (writer, content, verdict) = (self.writer, item.facts.content, *verdict);
+                let (writer, facts, verdict) = (self.writer, item.facts, *verdict);
                 Some((
                     entry.cluster.clone(),
-                    async move { (entry, writer.execute(entry, live, content, verdict).await) }.boxed(),
+                    async move { (entry, writer.execute(entry, live, facts, verdict).await) }.boxed(),
                 ))
             });
         for (entry, outcome) in side_by_side(removals.collect()).await {

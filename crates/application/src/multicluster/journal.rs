@@ -26,6 +26,8 @@ struct Observations {
     due: Vec<ResourceKey>,
     drift: Vec<String>,
     replaced_data: Vec<String>,
+    /// The objects that were orphaned because they are in another tenant.
+    foreign: Vec<String>,
     kept_data: BTreeMap<ResourceKey, String>,
     warnings: Vec<String>,
     copies: Copies,
@@ -240,6 +242,18 @@ impl Journal {
     /// Returns the messages that [`Journal::note_kept_data`] has noted.
     pub fn kept_data(&self, owner: &str) -> Vec<String> {
         self.0.lock().get(owner).map(|it| it.kept_data.values().cloned().collect()).unwrap_or_default()
+    }
+
+    /// Notes an object that was orphaned because it is in another tenant.
+    pub fn note_foreign(&self, owner: &str, object: String) {
+        if let Some(observations) = self.0.lock().get_mut(owner) {
+            observations.foreign.push(object);
+        }
+    }
+
+    /// Removes and returns the objects that [`Journal::note_foreign`] has noted.
+    pub fn take_foreign(&self, owner: &str) -> Vec<String> {
+        self.0.lock().get_mut(owner).map(|observations| std::mem::take(&mut observations.foreign)).unwrap_or_default()
     }
 
     /// Notes a warning about a Helm release.

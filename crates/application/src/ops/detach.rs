@@ -230,11 +230,9 @@ impl Owner<'_> {
         let removals = garbage.items.iter().zip(garbage.decide(&self.guard)).map(|(item, verdict)| async move {
             let result = match &item.found {
                 Found::Gone => Ok(true),
-                Found::Present(live) => self
-                    .writer(fleet)
-                    .execute(&item.entry, live, item.facts.content, verdict)
-                    .await
-                    .map_err(String::from),
+                Found::Present(live) => {
+                    self.writer(fleet).execute(&item.entry, live, item.facts, verdict).await.map_err(String::from)
+                }
                 Found::Unreachable(why) | Found::Failed(why) => Err(why.clone()),
             };
             ((verdict == Verdict::Orphan && result == Ok(true)).then(|| item.entry.key()), result)

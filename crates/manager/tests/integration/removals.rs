@@ -754,3 +754,26 @@ async fn a_held_claim_that_is_marked_to_be_kept_is_orphaned_before_the_next_resy
         assert_eq!(claim.label("projectcapsule.dev/managed-by").is_some(), is_managed);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_application_reports_what_it_leaves_in_another_tenant() {
+    let f = Fixture::new().await;
+    f.namespace("solar-b", "wind").await;
+    let administrator = f.client.acting_as("admin", &["system:masters"]);
+    let [notes, other] = [NOTES, &NOTES.replace("notes", "other")].map(in_second_namespace);
+    for (objects, is_reported) in
+        [(format!("{notes}, {other}"), false), (other.clone(), true), (format!("{other}, {NOTES}"), false)]
+    {
+        let application = format!(
+            "{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: a, namespace: solar-a}},
+              spec: {{components: [{{name: a, type: k8s-objects, properties: {{objects: [{objects}]}}}}]}}}}"
+        );
+        f.apply_as(&administrator, &application).await.unwrap();
+        settle().await;
+        let stored = object::json::to_string(&f.find(APPLICATION, "solar-a", "a").await.unwrap());
+        assert_eq!(stored.contains("until you delete them: ConfigMap solar-b/notes"), is_reported, "{stored}");
+    }
+    f.delete(APPLICATION, "solar-a", "a").await;
+    settle().await;
+    assert_eq!(crate::restores::events(&f, "solar-a", "Orphaned").await, 2);
+}

@@ -397,7 +397,7 @@ pub async fn add_tide(f: &Fixture) {
     settle().await;
 }
 
-async fn events(f: &Fixture, namespace: &str, reason: &str) -> usize {
+pub async fn events(f: &Fixture, namespace: &str, reason: &str) -> usize {
     let listed =
         f.client.get_path(&format!("/api/v1/namespaces/{namespace}/events?fieldSelector=reason={reason}")).await;
     listed.unwrap().get("items").and_then(Value::as_array).unwrap().len()

@@ -24,7 +24,7 @@ const HISTORICAL_KINDS: [&str; 8] = [
 const CLUSTER_KINDS: [&str; 6] =
     ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
 /// Parts of the paths of fields that record history, or that the server allocates.
-const HISTORICAL_FIELDS: [&str; 24] = [
+const HISTORICAL_FIELDS: [&str; 25] = [
     "evision",
     "rollback",
     "publishVersion",
@@ -34,6 +34,7 @@ const HISTORICAL_FIELDS: [&str; 24] = [
     "-uid",
     "last-applied",
     "DriftCorrected",
+    "Orphaned",
     ".uid",
     "trust",
     "Time",

@@ -195,7 +195,8 @@ fn print_reservations(application: &Value) {
     }
     let failed_prune =
         status::condition(application, "Ready").filter(|ready| view::text(ready, &["reason"]) == "ReconcileError");
-    for condition in status::condition(application, status::DATA_KEPT).into_iter().chain(failed_prune) {
+    let remains = [status::DATA_KEPT, status::ORPHANED].map(|kind| status::condition(application, kind));
+    for condition in remains.into_iter().flatten().chain(failed_prune) {
         note!("warning: {}", view::text(&printable(condition), &["message"]));
     }
     if let Some(message) = prune::message(&printable(application)) {
