@@ -144,7 +144,7 @@ pub fn status(application: &Value, summary: &Value) -> String {
         after_colon(text(&printable(summary), &["message"])),
     );
     for condition in list(application, &["status", "conditions"]) {
-        if text(condition, &["status"]) == "False" {
+        if text(condition, &["status"]) == "False" || text(condition, &["type"]) == status::ORPHANED {
             out += &format!("  {}: {}\n", text(condition, &["type"]), text(condition, &["message"]));
         }
     }
