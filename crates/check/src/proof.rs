@@ -210,8 +210,11 @@ impl Facts<'_> {
         let may_refute = deployer.site.is_cluster && !self.is_changed;
         let is_out_of_range = error.message.contains("provided port is not in the valid range")
             && self.settings.network.service_node_port_range.is_none();
-        let is_catalog_rule =
-            error.cause == Cause::CatalogRule && self.settings.validation != Some(FieldValidation::Strict);
+        // The plain directories beside a cluster are applied to it by hand, so they have its versions of the CRDs.
+        let may_have_other_schema = error.cause == Cause::CatalogRule
+            && self.settings.validation != Some(FieldValidation::Strict)
+            && !self.is_changed
+            && self.revision.deployers.iter().any(|other| other.site.is_cluster);
         // Server-side apply merges an incomplete object with the fields of other deployers.
         let may_be_completed = || {
             deployer.request(manifest).method == Method::ServerSide
@@ -224,7 +227,7 @@ impl Facts<'_> {
             (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
             (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),
             (may_refute && is_out_of_range, Doubt::NodePortRange),
-            (may_refute && is_catalog_rule, Doubt::CatalogVersion),
+            (may_have_other_schema, Doubt::CatalogVersion),
             (self.has_borrowed_crd, Doubt::BorrowedCrd),
             (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
             (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),

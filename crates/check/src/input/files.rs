@@ -203,6 +203,16 @@ pub(crate) fn is_excluded(path: &Path, exclude: &[Pattern]) -> bool {
     })
 }
 
+/// Returns whether a file may have objects or values. The hidden ones at the top of a repository configure other tools.
+pub(crate) fn may_be_manifest(file: &Path) -> bool {
+    let is_hidden = file.as_os_str().as_encoded_bytes().starts_with(b".") && !file.starts_with("..");
+    !is_hidden && has_extension(file, &["env", "json", "tgz", "tpl", "yaml", "yml"])
+}
+
+pub(crate) fn has_extension(file: &Path, known: &[&str]) -> bool {
+    file.extension().is_some_and(|extension| known.iter().any(|it| extension.eq_ignore_ascii_case(it)))
+}
+
 pub(crate) fn name(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }

@@ -8,9 +8,11 @@ use std::sync::Arc;
 /// The result of building the current files with a deployer's previous settings.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Interim {
-    /// There is no such state, or it is unknown.
+    /// There is no such state, or the previous settings could not be built on the previous files either.
     #[default]
     Absent,
+    /// The build failed for a reason that the deployer need not share, such as a timeout or a missing remote base.
+    Unknown,
     /// The deployer applies nothing until its new settings arrive.
     Failed,
     /// The deployer with the previous settings, and its objects.

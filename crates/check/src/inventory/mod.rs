@@ -1,25 +1,29 @@
 //! The inventory: which deployer applies which object to which cluster.
 
 mod deployer;
+mod hook;
 mod interim;
 mod opaque;
 mod packaging;
 pub(crate) mod pairing;
 pub(crate) mod phase;
+mod release;
+mod removal;
+mod request;
 mod retained;
 pub(crate) mod servers;
 
-pub(crate) use deployer::{
-    Deployer, Extent, Method, Removal, Request, Site, Tool, Update, has_argo_option, has_flux_option, has_keep_policy,
-};
+pub(crate) use deployer::{Deployer, Extent, Site, Tool, has_argo_option, has_flux_option};
 pub(crate) use interim::Interim;
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;
+pub(crate) use removal::{Removal, has_keep_policy};
+pub(crate) use request::{Method, Request, Update};
 pub(crate) use retained::Retained;
 
 use crate::coverage::Coverage;
 use crate::finding::Finding;
-use crate::input::{HelmOutput, Input, Manifest, is_namespaced, type_of};
+use crate::input::{HelmOutput, Input, Manifest, files, is_namespaced, type_of};
 use crate::secrets::Secrets;
 use object::Value;
 use object::internal::version::Version;
@@ -68,9 +72,11 @@ pub struct Listing<'a> {
 }
 
 impl Inventory {
-    /// Returns the files of a reviewed work tree that are neither checked nor read by a build, relative to its top.
-    pub fn unchecked_files(&self) -> impl Iterator<Item = &Path> {
-        self.files.iter().filter(|(_, file)| !file.is_checked && !file.is_read).map(|(path, _)| path.as_path())
+    /// Returns the possible manifests of a reviewed work tree that are neither checked nor read by a build, relative to
+    /// its top.
+    pub fn unchecked_manifests(&self) -> impl Iterator<Item = &Path> {
+        let unchecked = self.files.iter().filter(|(_, file)| !file.is_checked && !file.is_read);
+        unchecked.map(|(path, _)| path.as_path()).filter(|path| files::may_be_manifest(path))
     }
 
     /// Returns the findings of reading and building the objects, without the values of Secrets.

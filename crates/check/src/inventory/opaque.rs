@@ -22,6 +22,8 @@ pub(crate) enum Opaque {
     Values,
     /// The objects of an installation are known, but those of an upgrade are not.
     Upgrade,
+    /// The objects are those for a cluster without the custom APIs that the chart tests. With them, some may be absent.
+    Apis,
     /// The objects are known, but another version of the chart can treat an unknown value differently.
     Variables,
     /// The objects are those for an empty cluster, but the chart reads the real one.
@@ -52,6 +54,7 @@ impl Opaque {
             Opaque::Lookup => "a chart that reads the cluster with `lookup`",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
+            Opaque::Apis => "a chart whose objects depend on APIs that the cluster may have",
             Opaque::Variables => "a chart that was rendered with placeholders for unknown values",
             Opaque::Clusters => "the clusters that a generator selects",
         }

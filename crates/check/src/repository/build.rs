@@ -66,6 +66,12 @@ impl Build {
         self.unevaluated.push((kind, files));
     }
 
+    /// Records a field that is not modelled. `locate` turns a severity and a message into a finding at that field.
+    pub fn unknown_field(&mut self, field: &str, locate: impl FnOnce(Severity, String) -> Finding) {
+        self.findings.push(locate(Severity::Note, format!("not checked: the effect of {field} is unknown")));
+        self.opaque(Opaque::Field, Vec::new());
+    }
+
     /// Returns the files and the charts that it has read.
     pub fn read(&self) -> impl Iterator<Item = &PathBuf> {
         self.covered.iter().chain(&self.charts)
@@ -98,14 +104,20 @@ impl Build {
     /// Returns how many of the objects of one deployer it has. Those of an ApplicationSet are its children.
     pub fn extent(&self, has_children: bool) -> Extent {
         let has_gaps = self.gaps.values().any(|gap| *gap != Gap::PartialValues);
-        let has_failed = self.findings.iter().any(|it| matches!(it.severity, Severity::Unreadable | Severity::Error))
-            || self.source_paths.iter().any(|path| path.missing.is_some())
+        let has_failed = self.has_error()
+            || self.findings.iter().any(|finding| finding.severity == Severity::Unreadable)
             || self.releases.values().any(|is_rendered| !is_rendered);
         match has_gaps {
             _ if has_failed || has_gaps && self.manifests.is_empty() && !has_children => Extent::Failed,
             true => Extent::Partial,
             false => Extent::Whole,
         }
+    }
+
+    /// Returns whether it has a mistake on which the deployer fails too.
+    pub fn has_error(&self) -> bool {
+        self.findings.iter().any(|finding| finding.severity == Severity::Error)
+            || self.source_paths.iter().any(|path| path.missing.is_some())
     }
 
     pub fn append(&mut self, other: Build) {

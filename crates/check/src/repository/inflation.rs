@@ -2,7 +2,7 @@
 
 use super::fields::{given, is_true, list, scalar, text};
 use super::helm::{self, Location, Owner, Release, RemoteChart, Values};
-use super::{Build, Context, paths};
+use super::{Build, Context, paths, understood};
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::input::place::Fragment;
@@ -43,6 +43,9 @@ impl Inflation {
             title: format!("the chart {name}"),
         };
         build.releases.entry(owner.identity()).or_default();
+        for field in understood::other_fields_at("Inflation", "helmCharts", entry) {
+            build.unknown_field(&field, |severity, message| self.entry.place.finding(severity, message));
+        }
         let local = [self.home.join(format!("{name}-{version}")).join(name), self.home.join(name)];
         let is_present = |it: &&PathBuf| it.join("Chart.yaml").is_file() && !context.is_ignored(&paths::canonical(it));
         let chart = match local.iter().find(is_present) {

@@ -31,29 +31,40 @@ pub(super) fn build(context: &Context<'_>, files: &[Written], new: &Deployer) ->
         return Interim::Absent;
     };
     match objects(context, files, old, new) {
-        Some(mut manifests) => {
+        Ok(mut manifests) => {
             let deployer = Arc::new(Deployer { object: old.object.clone(), ..new.clone() });
             manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
             Interim::Built(deployer, manifests)
         }
         // The cause may be a gap, such as a chart that is not cached.
-        None if old.extent == Extent::Failed => Interim::Absent,
-        None => Interim::Failed,
+        Err(_) if old.extent == Extent::Failed => Interim::Absent,
+        Err(Failure::Certain) => Interim::Failed,
+        Err(Failure::Local) => Interim::Unknown,
     }
 }
 
-/// Returns the objects of that build, or `None` if the deployer would apply nothing.
-fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deployer) -> Option<Vec<Manifest>> {
-    let place = new.place.clone()?;
+/// Why that build has no objects.
+enum Failure {
+    /// The deployer applies nothing either.
+    Certain,
+    /// The deployer may succeed.
+    Local,
+}
+
+/// Returns the objects of that build.
+fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deployer) -> Result<Vec<Manifest>, Failure> {
+    let (place, declaration) = new.place.clone().zip(old.settings.first()).ok_or(Failure::Local)?;
     let mut references = References::default();
     references.add(&old.settings);
-    let manifest = Manifest { place, ..old.settings.first()?.clone() };
+    let manifest = Manifest { place, ..declaration.clone() };
     let Declared { sources, generated, mut build, .. } = Declared::of(context, files, &references, &manifest, old.tool);
     for source in &sources {
         build.append(source.build(context));
         let Source::Overlay(overlay) = source else { continue };
         // A commit has no empty directories.
-        paths::expand(&overlay.directory, "**").iter().find(|path| path.is_file() && !context.is_ignored(path))?;
+        if !paths::expand(&overlay.directory, "**").iter().any(|path| path.is_file() && !context.is_ignored(path)) {
+            return Err(Failure::Certain);
+        }
         match &overlay.flux {
             Some(flux) => drop(flux::finish(flux, &references, context, Severity::Note, &mut build)),
             None => build.manifests.iter_mut().for_each(|manifest| super::prepare(context, manifest)),
@@ -65,13 +76,16 @@ fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deplo
     }
     let allows_empty =
         old.tool != Tool::Argo || is_true(&old.object, &["spec", "syncPolicy", "automated", "allowEmpty"]);
-    if build.extent(!generated.is_empty()) == Extent::Failed || build.manifests.is_empty() && !allows_empty {
-        return None;
+    if build.extent(!generated.is_empty()) == Extent::Failed {
+        return Err(if build.has_error() { Failure::Certain } else { Failure::Local });
+    }
+    if build.manifests.is_empty() && !allows_empty {
+        return Err(Failure::Certain);
     }
     let applications = generated
         .iter()
         .map(|application| Manifest { value: Value::clone(&application.deployer.object), ..manifest.clone() });
-    Some(build.manifests.into_iter().chain(applications).collect())
+    Ok(build.manifests.into_iter().chain(applications).collect())
 }
 
 fn restore_identity(Manifest { value, unknowns, .. }: &mut Manifest) {

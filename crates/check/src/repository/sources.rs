@@ -238,9 +238,8 @@ impl<'a> Declared<'a> {
         for (manifest, prefix, object) in sources.iter().map(|source| (*source, "", &source.value)).chain([own]) {
             for field in understood::other_fields(type_of(object).2, object) {
                 let field = format!("{prefix}{field}");
-                let message = format!("not checked: the effect of {field} is unknown");
-                self.build.findings.push(manifest.finding(Diagnostic::new(Severity::Note, &field, message)));
-                self.build.opaque(Opaque::Field, Vec::new());
+                self.build
+                    .unknown_field(&field, |severity, text| manifest.finding(Diagnostic::new(severity, &field, text)));
                 self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::UnknownField));
             }
         }

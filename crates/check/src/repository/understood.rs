@@ -3,7 +3,7 @@
 //! Any other field makes its deployer unknown. Add a field here only together with the code that reads it, or if it has
 //! no such effect.
 
-use super::fields::{entries, list, text};
+use super::fields::{entries, list};
 use crate::field;
 use object::Value;
 
@@ -42,6 +42,9 @@ const FIELDS: &[(&str, &str)] = &[
     ("GitPath", "path exclude"),
     ("Matrix", "generators:Generator template"),
     ("Merge", "generators:Generator mergeKeys template"),
+    // An entry of kustomize's `helmCharts`: api/types/helmchartargs.go.
+    ("Inflation", "name version repo releaseName namespace valuesFile valuesInline valuesMerge additionalValuesFiles"),
+    ("Inflation", "includeCRDs skipHooks skipTests apiVersions debug"),
     // Flux: the api directories of kustomize-controller, helm-controller and source-controller.
     ("Kustomization", "sourceRef path prune deletionPolicy force suspend:Hold kubeConfig:KubeConfig decryption:Live"),
     ("Kustomization", "targetNamespace namePrefix nameSuffix patches images components ignoreMissingComponents"),
@@ -80,31 +83,28 @@ const FIELDS: &[(&str, &str)] = &[
 /// Returns the paths of the fields that are set in an object's `spec`, and that the table lacks. A kind without a row
 /// has none.
 pub(super) fn other_fields(kind: &str, object: &Value) -> Vec<String> {
-    let others = leaves(kind, object).into_iter().filter(|leaf| leaf.type_name.is_none());
+    other_fields_at(kind, "spec", object.get("spec").unwrap_or(&Value::Null))
+}
+
+/// Like [`other_fields`], for a value of any type that is at `path`.
+pub(super) fn other_fields_at(type_name: &str, path: &str, value: &Value) -> Vec<String> {
+    let others = leaves(type_name, path, value).into_iter().filter(|leaf| leaf.type_name.is_none());
     others.map(|leaf| leaf.path).collect()
 }
 
 /// Returns an edited field whose effect only the cluster can show.
 pub(crate) fn uncomparable_edit(kind: &str, old: &Value, new: &Value) -> Option<String> {
-    let [before, after] = [old, new].map(|object| leaves(kind, object));
+    let [before, after] = [old, new].map(|object| leaves(kind, "spec", object.get("spec").unwrap_or(&Value::Null)));
     let is_extended = |old: &Leaf| {
         let has_all = |new: &Leaf| {
             old.value.as_array().is_some_and(|items| items.iter().all(|item| list(new.value, &[]).contains(item)))
         };
         after.iter().any(|new| new.path == old.path && has_all(new))
     };
-    // The existing Applications of such an ApplicationSet may keep their previous settings, including pruning.
-    let holds_template = ["create-only", "create-delete"]
-        .contains(&text(new, &["spec", "syncPolicy", "applicationsSync"]))
-        || !list(new, &["spec", "ignoreApplicationDifferences"]).is_empty();
     let is_uncomparable = |leaf: &&Leaf| match leaf.type_name {
         Some(LIVE) => !before.contains(leaf) || !after.contains(leaf),
         Some(HOLD) => !after.contains(leaf) && !is_extended(leaf),
-        _ => {
-            holds_template
-                && ["spec.template", "spec.syncPolicy.preserve"].iter().any(|start| leaf.path.starts_with(start))
-                && !(before.contains(leaf) && after.contains(leaf))
-        }
+        _ => false,
     };
     before.iter().chain(&after).find(is_uncomparable).map(|leaf| leaf.path.clone())
 }
@@ -118,10 +118,9 @@ struct Leaf<'a> {
     value: &'a Value,
 }
 
-fn leaves<'a>(kind: &str, object: &'a Value) -> Vec<Leaf<'a>> {
+fn leaves<'a>(type_name: &str, path: &str, value: &'a Value) -> Vec<Leaf<'a>> {
     let mut found = Vec::new();
-    let spec = object.get("spec").filter(|_| fields_of(kind).next().is_some());
-    let mut pending = Vec::from_iter(spec.map(|spec| (kind, "spec".to_owned(), spec)));
+    let mut pending = Vec::from_iter(fields_of(type_name).next().map(|_| (type_name, path.to_owned(), value)));
     while let Some((type_name, path, value)) = pending.pop() {
         let items = list(value, &[]).iter().enumerate();
         pending.extend(items.map(|(index, item)| (type_name, format!("{path}[{index}]"), item)));

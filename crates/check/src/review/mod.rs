@@ -454,6 +454,11 @@ impl<'a> Comparison<'a, '_> {
                     let advice = "unless its new settings arrive first; turn pruning off in an earlier change";
                     (Action::Delete, format!("{} deletes it, {advice}", deployer.name))
                 }
+                Fate::Deleted(_) if deployer.may_be_outdated() => {
+                    let risk =
+                        "its ApplicationSet does not update every setting, so pruning may be enabled in the cluster";
+                    (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
+                }
                 Fate::Deleted(_) if deployer.skips_updates(&manifest.value) => {
                     let risk = "Flux never updates it, so the cluster may lack any protection that it has in Git";
                     (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))

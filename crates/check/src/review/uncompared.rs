@@ -8,14 +8,16 @@ use super::fate::{Fate, Successors};
 use super::{Review, generators, loss};
 use crate::finding::{Finding, Severity};
 use crate::input::{files, type_of};
-use crate::inventory::{Deployer, Entry, Extent, FileState, Opaque, Site, Tool, Update};
+use crate::inventory::pairing::Revision;
+use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Site, Tool, Update};
 use crate::proof::Doubt;
 use crate::references;
 use crate::repository::understood;
 use crate::unknown::has_placeholder;
 use object::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 const DOCUMENTS: [&str; 10] = ["adoc", "drawio", "gif", "jpeg", "jpg", "md", "pdf", "png", "rst", "svg"];
 /// The starts of the names of the files and directories that describe the repository itself.
@@ -197,6 +199,12 @@ fn of_approximation(review: &Review, new: &Deployer) -> Option<Reason> {
 /// Returns the deployers that have several different declarations, if the change adds, edits or removes one. Any of them can
 /// be the one in effect.
 fn of_namesakes<'a>(review: &Review<'a>) -> Vec<Uncompared<'a>> {
+    // Two roots with a deployer of one name are taken for two clusters. Only a deployed revision can confirm that.
+    let [before, after] = [review.old, review.new].map(clusters_by_name);
+    let is_split = |deployer: &Deployer| {
+        let name = shared_name(deployer);
+        before.get(&name).is_some_and(|sites| sites.len() == 1) && after.get(&name).is_some_and(|sites| sites.len() > 1)
+    };
     let mut records = BTreeMap::<_, [Vec<&Deployer>; 2]>::new();
     for (index, revision) in [review.old, review.new].into_iter().enumerate() {
         for deployer in revision.deployers.iter().map(|deployer| &**deployer) {
@@ -211,6 +219,7 @@ fn of_namesakes<'a>(review: &Review<'a>) -> Vec<Uncompared<'a>> {
             // A release is stored in its destination, and any other record beside the deployer.
             let holder = if deployer.tool == Tool::Helm { deployer } else { parent };
             let site = if index == 0 { review.pairing.site(holder) } else { &holder.site };
+            let site = Some(site).filter(|_| !is_split(deployer));
             records.entry((site, deployer.record_name())).or_default()[index].push(deployer);
         }
     }
@@ -220,9 +229,27 @@ fn of_namesakes<'a>(review: &Review<'a>) -> Vec<Uncompared<'a>> {
     let found = records.iter().filter_map(|((site, name), [old, new])| {
         let changed = new.iter().find(|it| !is_among(it, old)).or(old.iter().find(|it| !is_among(it, new)))?;
         let is_contested = [old, new].iter().any(|all| all.iter().any(|it| !is_among(it, &all[..1])));
+        let site = site.unwrap_or(changed.home());
         is_contested.then(|| about(changed, site, affecting(&format!("one of several declarations of {name}"), true)))
     });
     found.collect()
+}
+
+/// The name of a deployer, and the directory within which Flux's roots share a cluster. Those of Argo CD do so anywhere.
+type SharedName<'a> = (&'a str, Option<&'a Path>);
+
+fn shared_name(deployer: &Deployer) -> SharedName<'_> {
+    let root = deployer.top().root_file.as_deref().filter(|_| deployer.tool == Tool::Flux);
+    (&deployer.name, root.and_then(Path::parent))
+}
+
+/// Returns the clusters of the roots that lead to each Flux Kustomization, Application and ApplicationSet.
+fn clusters_by_name(revision: Revision<'_>) -> HashMap<SharedName<'_>, HashSet<&Site>> {
+    let mut clusters: HashMap<_, HashSet<_>> = HashMap::new();
+    for deployer in revision.deployers.iter().filter(|it| it.tool.of_cluster().is_some() && !it.is_unreached()) {
+        clusters.entry(shared_name(deployer)).or_default().insert(&deployer.top().site);
+    }
+    clusters
 }
 
 /// Returns the deployers, the sources and the objects with an edited setting whose effect only the cluster can show.
@@ -237,6 +264,9 @@ fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Unco
         found
             .extend(of_edit(&old.object, &new.object).map(|reason| about(new, &new.site, (Severity::Warning, reason))));
     }
+    for new in review.new.deployers {
+        found.extend(of_transition(review, successors, new).map(|reason| about(new, &new.site, reason)));
+    }
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Some(before) = review.previous(position).filter(|_| !entry.deployer.is_unused()) else { continue };
         let is_skipped = |entry: &Entry| entry.deployer.request(entry.manifest).update == Update::Skip;
@@ -250,6 +280,24 @@ fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Unco
         found.extend(reason.map(|reason| about_object(entry, &entry.deployer.site, (Severity::Warning, reason))));
     }
     found
+}
+
+/// Returns why a current deployer may apply the new files with its previous settings, to an unknown effect.
+fn of_transition(review: &Review, successors: &Successors, new: &Deployer) -> Option<Reason> {
+    if matches!(new.interim, Interim::Unknown) {
+        let description = "a deployer that can see the new files before its new settings, which could not be built";
+        return Some(affecting(description, successors.may_delete(&new.name)));
+    }
+    if !new.may_be_outdated() {
+        return None;
+    }
+    // An edit of its destination gives it another site, so only its name identifies it.
+    let is_same = |old: &&Arc<Deployer>| {
+        old.name == new.name && old.parent.as_deref().is_some_and(|set| review.pairing.site(set) == new.home())
+    };
+    let specs = Vec::from_iter(review.old.deployers.iter().filter(is_same).map(|old| old.object.get("spec")));
+    (!specs.is_empty() && !specs.contains(&new.object.get("spec")))
+        .then(|| affecting("an Application that its ApplicationSet may not update", true))
 }
 
 /// Returns the objects in which an unknown value changes, if data depends on that value.
@@ -287,9 +335,8 @@ fn of_files<'a>(
             may_delete: successors.may_delete(&deployer.name),
         };
         // A chart that was rendered has named all of its files.
-        let kinds =
-            deployer.opaque.iter().filter(|kind| !matches!(kind, Opaque::Upgrade | Opaque::Variables | Opaque::Lookup));
-        unknown.extend(kinds.map(reader));
+        let is_rendered = |kind| matches!(kind, Opaque::Upgrade | Opaque::Apis | Opaque::Variables | Opaque::Lookup);
+        unknown.extend(deployer.opaque.iter().filter(|kind| !is_rendered(**kind)).map(reader));
     }
     for &&Entry { manifest, deployer, .. } in controllers {
         unknown.push(Reader {
@@ -317,7 +364,7 @@ fn of_files<'a>(
             continue;
         }
         // A link can lead to a directory.
-        let is_manifest = states.iter().any(|state| state.is_link) || is_manifest(path);
+        let is_manifest = states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
         let risk = |reader: &&Reader| (may_read(reader.kind, is_manifest), reader.may_delete);
         let Some(reader @ Reader { name, site, .. }) = unknown.iter().rev().max_by_key(risk) else { break };
         let (severity, reason) = match risk(&reader) {
@@ -347,27 +394,18 @@ fn may_read(kind: Opaque, is_manifest: bool) -> bool {
         | Opaque::Omission
         | Opaque::Transformer
         | Opaque::Upgrade
+        | Opaque::Apis
         | Opaque::Variables
         | Opaque::Lookup
         | Opaque::Clusters => false,
     }
 }
 
-/// Returns whether a file may have objects or values. The hidden ones at the top of a repository configure other tools.
-fn is_manifest(file: &Path) -> bool {
-    let is_hidden = file.as_os_str().as_encoded_bytes().starts_with(b".") && !file.starts_with("..");
-    !is_hidden && has_extension(file, &["env", "json", "tgz", "tpl", "yaml", "yml"])
-}
-
-fn has_extension(file: &Path, known: &[&str]) -> bool {
-    file.extension().is_some_and(|extension| known.iter().any(|it| extension.eq_ignore_ascii_case(it)))
-}
-
 fn is_documentation(file: &Path) -> bool {
     // Helm renders every file among a chart's templates.
     let is_template = file.iter().any(|step| step == "templates") && !file.starts_with(".github");
     let is_metadata = |path: &Path| METADATA.iter().any(|start| files::name(path).starts_with(start));
-    !is_template && (has_extension(file, &DOCUMENTS) || file.ancestors().any(is_metadata))
+    !is_template && (files::has_extension(file, &DOCUMENTS) || file.ancestors().any(is_metadata))
 }
 
 /// Returns the reason for a change to an input. It is a warning if that can delete objects.

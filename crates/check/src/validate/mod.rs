@@ -159,7 +159,9 @@ impl<'a> Check<'a> {
             None => Renderings::default(),
         };
         let early = deployers.iter().flat_map(|deployer| deployer.interim.manifests());
-        let manifests = all.iter().chain(&old_all).map(|entry| entry.manifest).chain(early);
+        // A Secret of another phase or Kubernetes version is no entry, but can have the values of this one's objects.
+        let subjects = self.previous.into_iter().chain([current]);
+        let manifests = subjects.flat_map(|subject| subject.input.manifests.iter().chain(subject.skipped)).chain(early);
         let credentials = settings.reviews.then(|| crate::credentials::of_inputs(all.iter().chain(&old_all)));
         let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()).chain(&credentials));
         let review = Review {

@@ -132,12 +132,8 @@ impl Revision {
                 .peekable();
             alike.peek().is_some() && alike.all(|sibling| checked.iter().any(|path| path.starts_with(&sibling)))
         };
-        let is_manifest = |file: &&Path| {
-            is_visible(file)
-                && file.extension().is_some_and(|it| ["yaml", "yml", "json"].iter().any(|known| it == *known))
-        };
         let outermost = |file: &'a Path| file.ancestors().take_while(|path| !self.top.join(path).exists()).last();
-        let mut removed = BTreeSet::from_iter(previous.unchecked_files().filter(is_manifest).filter_map(outermost));
+        let mut removed = BTreeSet::from_iter(previous.unchecked_manifests().filter_map(outermost));
         removed.retain(|path| has_new || fits_pattern(path));
         removed
     }

@@ -13,9 +13,9 @@ use super::plan::kustomization_file;
 use super::source_paths::GitSource;
 use super::{Build, Context, paths, understood, wildcard};
 use crate::coverage::Gap;
-use crate::finding::Severity;
-use crate::input::Manifest;
+use crate::finding::{Finding, Severity};
 use crate::input::place::Fragment;
+use crate::input::{Manifest, file};
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use object::selector::Labels;
@@ -161,7 +161,7 @@ impl Source<'_> {
             return None;
         }
         let (root, path) = self.find(self.value, written, "path", Path::is_dir, build)?;
-        let value = &self.with_overrides(&path, build);
+        let value = &self.with_overrides(&path, build)?;
         let source = Source { value, owner: self.owner.clone(), ..*self };
         if source.is_unbuildable(build) { None } else { source.local_target(&root, path, build) }
     }
@@ -200,18 +200,33 @@ impl Source<'_> {
         sources.chain(values.flat_map(|path| self.possible_paths(&path))).collect()
     }
 
-    /// Returns the source with the override files of its directory, which Argo CD Image Updater writes.
-    fn with_overrides(&self, directory: &Path, build: &mut Build) -> Value {
+    /// Returns the source with the override files of its directory, which Argo CD Image Updater writes, or records that
+    /// one is malformed.
+    fn with_overrides(&self, directory: &Path, build: &mut Build) -> Option<Value> {
         let mut source = self.value.clone();
-        for name in [".argocd-source.yaml".to_owned(), format!(".argocd-source-{}.yaml", self.application.value.name())]
-        {
-            let file = directory.join(name);
-            if let overrides @ Value::Object(_) = super::helm::read(&file) {
-                merge(&mut source, &overrides);
-                build.covered.insert(file);
+        let names =
+            [".argocd-source.yaml".to_owned(), format!(".argocd-source-{}.yaml", self.application.value.name())];
+        for file in names.iter().map(|name| directory.join(name)).filter(|file| file.is_file()) {
+            let name = self.context.names.of(&file);
+            let locate = |severity, message: String| Finding::in_file(severity, &name, 0, message);
+            let content = file::fragments(&file, &name).map(|all| all.into_iter().next().map(|first| first.value));
+            build.covered.insert(file);
+            match content {
+                Ok(None | Some(Value::Null)) => {}
+                Ok(Some(overrides @ Value::Object(_))) => {
+                    for field in understood::other_fields_at("Source", "source", &overrides) {
+                        build.unknown_field(&field, locate);
+                    }
+                    merge(&mut source, &overrides);
+                }
+                Ok(Some(_)) | Err(_) => {
+                    let message = "Argo CD fails on this file, because it is not a valid YAML mapping";
+                    build.findings.push(locate(Severity::Error, message.to_owned()));
+                    return None;
+                }
             }
         }
-        source
+        Some(source)
     }
 
     fn skip(&self, gap: Gap, field: &str, reason: &str, build: &mut Build) {

@@ -76,7 +76,8 @@ pub(in crate::repository) fn finish(
         }
     });
     for manifest in &mut build.manifests {
-        build.findings.extend(drop_malformed_labels(manifest, severity));
+        // The apply succeeds without the labels.
+        build.findings.extend(drop_malformed_labels(manifest, severity.at_most(Severity::Warning)));
         add_metadata(flux.manifest.value.at(&["spec", "commonMetadata"]), &mut manifest.value);
     }
     unset

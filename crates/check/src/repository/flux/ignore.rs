@@ -25,7 +25,7 @@ pub(in crate::repository) struct Ignore {
     pub rules: String,
     /// The directories of a sparse checkout. Empty for a whole one.
     pub checked_out: Vec<PathBuf>,
-    /// Whether Flux packs the files itself. Whoever publishes another kind of source may have resolved its links.
+    /// Whether Flux packs the files itself. The publisher of another kind of source may have resolved its links.
     is_git: bool,
     /// The submodules that Flux does not clone.
     submodules: Vec<PathBuf>,

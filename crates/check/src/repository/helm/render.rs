@@ -9,6 +9,7 @@ use crate::inventory::phase::Phase;
 use crate::inventory::{Opaque, Packaging};
 use crate::repository::process::RunError;
 use crate::repository::{Build, Context, kustomize, paths};
+use crate::review::loss::is_data;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
 use object::yaml;
@@ -31,6 +32,7 @@ pub(in crate::repository) fn render_for_each_version(context: &Context<'_>, rele
 /// Renders a release for one Kubernetes version.
 pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, version: Version) -> Build {
     let mut rendering = Rendering::new(context, release, version, &release.flags);
+    rendering.inspects_chart = context.sources.reviews;
     let manifests = rendering.run();
     let Rendering { mut build, missing, unknown_apis, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
@@ -74,19 +76,26 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     build
 }
 
-/// Adds the objects of an upgrade to those of the installation, and marks the ones that only one of them has.
-fn add_upgrade(mut rendering: Rendering<'_>, build: &mut Build) {
+/// Returns the objects of another rendering of a release. If that fails, it records the part `unknown` and its cause.
+fn variant(mut rendering: Rendering<'_>, title: &str, unknown: Opaque, build: &mut Build) -> Option<Build> {
     let Rendering { context, release, version, .. } = rendering;
     let Some(manifests) = rendering.run() else {
-        // The failure proves nothing, because charts often look up the passwords of the installed release.
+        // The failure proves nothing. A chart can need the installed release, or only one of the APIs that it tests.
         for finding in rendering.build.findings {
-            let message = format!("as an upgrade: {}", finding.message);
+            let message = format!("{title}: {}", finding.message);
             build.findings.push(Finding { severity: Severity::Note, message, ..finding });
         }
-        return build.opaque(Opaque::Upgrade, Vec::new());
+        build.opaque(unknown, Vec::new());
+        return None;
     };
-    let mut upgrade = Build::default();
-    locate::add(context, release, version, manifests, &mut upgrade);
+    let mut located = Build::default();
+    locate::add(context, release, version, manifests, &mut located);
+    Some(located)
+}
+
+/// Adds the objects of an upgrade to those of the installation, and marks the ones that only one of them has.
+fn add_upgrade(rendering: Rendering<'_>, build: &mut Build) {
+    let Some(mut upgrade) = variant(rendering, "as an upgrade", Opaque::Upgrade, build) else { return };
     for installed in &mut build.manifests {
         match upgrade.manifests.iter().position(|upgraded| upgraded.value == installed.value) {
             Some(position) => drop(upgrade.manifests.remove(position)),
@@ -98,12 +107,15 @@ fn add_upgrade(mut rendering: Rendering<'_>, build: &mut Build) {
 }
 
 /// Adds the objects that exist only if the cluster has the APIs for which the chart tests, so that a review sees their deletion.
-fn add_conditional(mut rendering: Rendering<'_>, apis: &[String], build: &mut Build) {
-    let Rendering { context, release, version, .. } = rendering;
-    // If the chart fails with these APIs, it has installed nothing in such a cluster.
-    let Some(manifests) = rendering.run() else { return };
-    let mut conditional = Build::default();
-    locate::add(context, release, version, manifests, &mut conditional);
+/// Data that exists only without those APIs makes the release unknown.
+fn add_conditional(rendering: Rendering<'_>, apis: &[String], build: &mut Build) {
+    let title = format!("with {}", apis.join(", "));
+    let Some(conditional) = variant(rendering, &title, Opaque::Apis, build) else { return };
+    let remaining: HashSet<_> = conditional.manifests.iter().map(Manifest::qualified_name).collect();
+    let mut installed = build.manifests.iter().filter(|manifest| manifest.phase != Some(Phase::Upgrade));
+    if installed.any(|manifest| is_data(&manifest.value) && !remaining.contains(&manifest.qualified_name())) {
+        build.opaque(Opaque::Apis, Vec::new());
+    }
     let known: HashSet<_> = build.manifests.iter().map(Manifest::qualified_name).collect();
     let added = conditional.manifests.into_iter().filter(|manifest| !known.contains(&manifest.qualified_name()));
     build.manifests.extend(added.map(|manifest| Manifest { assumed_apis: apis.to_vec(), ..manifest }));
@@ -118,6 +130,8 @@ struct Rendering<'a> {
     release: &'a Release,
     version: Version,
     flags: &'a [String],
+    /// Whether to find the parts of the cluster that the chart reads. They are the same for all renderings of a release.
+    inspects_chart: bool,
     /// The dependencies that were left out.
     missing: Vec<String>,
     /// In a review, the APIs for which the chart tests, and that the repository neither defines nor uses.
@@ -132,6 +146,7 @@ impl<'a> Rendering<'a> {
             release,
             version,
             flags,
+            inspects_chart: false,
             missing: Vec::new(),
             unknown_apis: Vec::new(),
             build: Build::default(),
@@ -194,10 +209,9 @@ impl<'a> Rendering<'a> {
         let (root, mut command) = (temporary.path(), Command::new(helm));
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         let staged = self.stage(chart, root)?;
-        let reads = if context.sources.reviews { lookup::Reads::of(&staged) } else { Default::default() };
+        let reads = if self.inspects_chart { lookup::Reads::of(&staged) } else { Default::default() };
         // Argo CD has no access to the cluster either, but Flux does.
-        let is_installation = release.upgrade_flags.as_ref().is_some_and(|flags| flags != self.flags);
-        if is_installation && reads.calls_lookup {
+        if release.upgrade_flags.is_some() && reads.calls_lookup {
             self.build.opaque(Opaque::Lookup, Vec::new());
         }
         command.arg(staged);
@@ -283,9 +297,13 @@ impl<'a> Rendering<'a> {
                 return None;
             };
             let is_partial = self.release.lacks_values() || !self.missing.is_empty();
-            let report = |error| match format!("the post-renderer failed: {error}") {
-                message if is_partial => self.gap(Gap::UnknownValues, &message),
-                message => self.report(Severity::Error, &message),
+            let report = |error: RunError| {
+                let message = format!("the post-renderer failed: {error}");
+                match error {
+                    _ if is_partial => self.gap(Gap::UnknownValues, &message),
+                    RunError::Failed(_) => self.report(Severity::Error, &message),
+                    _ => self.report(Severity::Unreadable, &message),
+                }
             };
             manifests = kustomize::transform(context, &program, manifests, kustomization).map_err(report).ok()?;
         }

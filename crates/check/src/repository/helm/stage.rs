@@ -106,6 +106,10 @@ impl Stager<'_> {
         }
         // Rewriting can change a version such as 1.10, so an unchanged file is copied.
         if kept.len() == listed.len() && requirements.is_null() {
+            // If this file exists, it is empty or malformed, and Helm decides which.
+            if chart.join("requirements.yaml").is_file() {
+                self.link(&chart.join("requirements.yaml"), staged)?;
+            }
             return std::fs::copy(chart.join("Chart.yaml"), staged.join("Chart.yaml")).map(drop);
         }
         metadata.set_at(&["dependencies"], kept.into());

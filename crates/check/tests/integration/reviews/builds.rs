@@ -286,3 +286,14 @@ fn only_a_configured_argo_cd_renders_the_charts_of_a_kustomization() {
         assert_eq!(severities(&report, "--enable-helm"), expected, "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_malformed_file_of_settings_fails_the_build() {
+    let application = APPLICATION.replace("path: apps", "path: chart");
+    let files = [("shop.yaml", &*application), CHART, (TEMPLATE, CLAIM)];
+    for file in ["chart/.argocd-source.yaml", "chart/requirements.yaml"] {
+        expect(&review(&files, &[(file, "a: [")]), r#""severity":"error""#, true);
+        expect(&review(&files, &[(file, "# empty")]), r#""severity":"error""#, false);
+    }
+}

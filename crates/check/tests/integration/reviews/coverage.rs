@@ -91,3 +91,22 @@ fn a_template_stops_a_plain_application() {
     assert_eq!(severities(&report, "not compared: Application"), ["warning"]);
     expect(&report, "orphan", false);
 }
+
+#[test]
+fn a_catalog_proves_no_rule_in_a_plain_directory_beside_a_cluster() {
+    let schema = r#"{"type": "object", "properties": {"mode": {"type": "string", "enum": ["a"]}}}"#;
+    let catalog = repository(&[("g_v1.json", schema)]);
+    let settings = Settings { schemas: vec![catalog.path().to_owned()], ..Settings::default() };
+    let files = [
+        ("manual/g.yaml", "{apiVersion: x.io/v1, kind: G, metadata: {name: g}, mode: b}"),
+        ("gitops/shop.yaml", APPLICATION),
+        ("gitops/apps/a.yaml", CLAIM),
+    ];
+    for (files, severity) in [(&files[..1], "error"), (&files[..], "warning")] {
+        let root = repository(files);
+        let inventory = read_repository(&Sources { reviews: false, ..sources(root.path()) });
+        let report = run(&inventory, None, &settings).unwrap().json(&inventory.coverage);
+        assert_eq!(severities(&report, "Unsupported value"), [severity], "{report}");
+        expect(&report, "another version of the schema", severity == "warning");
+    }
+}

@@ -187,7 +187,7 @@ fn flux_drops_the_prune_label_beside_one_that_is_not_a_string() {
         let labels = format!("data, labels: {{kustomize.toolkit.fluxcd.io/prune: disabled, backup: {value}}}}}");
         let claim = CLAIM.replace("data}", &labels);
         let added = review(&with_variables(CONFIG_MAP), &[("apps/a.yaml", &claim)]);
-        expect(&added, "Flux drops all labels", is_dropped);
+        assert_eq!(severities(&added, "Flux drops all labels"), Vec::from_iter(is_dropped.then_some("warning")));
         expect(&added, "cannot unmarshal", false);
         expect(&review(&with_variables(&claim), &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_dropped);
     }

@@ -133,6 +133,25 @@ fn an_edit_of_a_template_may_not_reach_the_existing_applications() {
         let set = set_with(setting);
         let report =
             review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("set.yaml", &set.replace("true", "false"))]);
-        expect(&report, "spec.template depends on the state", is_unknown);
+        expect(&report, "may not update", is_unknown);
+        let set =
+            set.replace("{name: shop}", "{name: shop, cluster: prod}").replace("name: prod", "name: '{{cluster}}'");
+        let report =
+            review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("set.yaml", &set.replace("prod", "test"))]);
+        expect(&report, "may not update", is_unknown);
+    }
+}
+
+#[test]
+fn an_application_that_is_not_updated_may_still_prune() {
+    for (setting, is_lost) in [
+        ("syncPolicy: {applicationsSync: create-only}", true),
+        ("ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]", true),
+        ("syncPolicy: {applicationsSync: create-update}", false),
+    ] {
+        let set = set_with(setting).replace("prune: true", "prune: false");
+        let files = [("set.yaml", &*set), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+        expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), r#""severity":"warning""#, false);
     }
 }

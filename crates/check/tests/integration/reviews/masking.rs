@@ -182,3 +182,19 @@ fn the_copy_of_a_credential_in_a_subchart_is_masked() {
     expect(&report, "(masked)", true);
     expect(&report, "barracuda", false);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_secret_that_only_an_installation_renders_is_masked_in_an_upgrade() {
+    let template = format!(
+        "{{{{ if .Release.IsInstall }}}}
+{{apiVersion: v1, kind: Secret, metadata: {{name: s}}, stringData: {{a: '{{{{ .Values.seed }}}}'}}}}
+{{{{ end }}}}
+---
+{CONFIG_MAP}data: {{b: '{{{{ .Values.seed }}}}'}}"
+    );
+    let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &template), ("chart/values.yaml", "seed: swordfish")];
+    let report = review(&files, &[("chart/values.yaml", "seed: barracuda")]);
+    expect(&report, "data.b", true);
+    expect(&report, "barracuda", false);
+}

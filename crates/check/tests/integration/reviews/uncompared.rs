@@ -283,3 +283,67 @@ fn two_declarations_of_one_deployer_can_prune_each_other() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_new_root_with_a_known_deployer_may_be_in_the_same_cluster() {
+    for (original, file, collides) in [
+        (APPLICATION, "one/b.yaml", true),
+        (APPLICATION, "two/b.yaml", true),
+        (FLUX, "one/b.yaml", true),
+        (FLUX, "two/b.yaml", false),
+    ] {
+        let copy = original.replace("path: apps", "path: wiki").replace("./apps", "./wiki");
+        let files = [(file, &*copy), ("one/a.yaml", original), ("apps/a.yaml", CLAIM), ("wiki/a.yaml", CONFIG_MAP)];
+        expect(&review(&files[1..], &files[..1]), "several declarations", collides);
+        expect(&review(&files, &[(file, &copy.replace("prune: true", "prune: false"))]), "several declarations", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_is_not_compared_if_an_unknown_api_fails_it_or_removes_data() {
+    let test = ".Capabilities.APIVersions.Has `db.example.com/v1`";
+    for (template, is_reported) in [
+        (format!("{{{{ if {test} }}}}{{{{ fail `no` }}}}{{{{ end }}}}\n{CLAIM}"), true),
+        (format!("{{{{ if not ({test}) }}}}\n{CLAIM}{{{{ end }}}}"), true),
+        (format!("{CLAIM}---\n{{{{ if not ({test}) }}}}\n{CONFIG_MAP}{{{{ end }}}}"), false),
+    ] {
+        let files = |template| [CHART, ("release.yaml", RELEASE), (TEMPLATE, template)];
+        let report = review(&files(CLAIM), &[(TEMPLATE, &template)]);
+        assert_eq!(severities(&report, "not compared"), Vec::from_iter(is_reported.then_some("warning")), "{report}");
+        expect(&review(&files(&template), &[]), "not compared", false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn previous_settings_that_cannot_be_built_here_are_not_compared() {
+    let moved = APPLICATION.replace("path: apps", "path: shop");
+    for (resource, is_reported) in [("https://git.example/base", true), ("absent.yaml", false)] {
+        let leftover = format!("resources: [{resource}]");
+        let old = repository(&[("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)]);
+        let new = repository(&[("shop.yaml", &moved), ("shop/a.yaml", CLAIM), ("apps/kustomization.yaml", &leftover)]);
+        expect(&compare(old.path(), new.path()), "before its new settings, which could not be built", is_reported);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_field_that_is_not_modelled_counts_outside_a_deployer_too() {
+    let kustomization = |field| format!("helmCharts: [{{name: db, {field}}}]");
+    let files = [
+        ("shop.yaml", APPLICATION),
+        ("apps/kustomization.yaml", &kustomization("")),
+        ("apps/charts/db/Chart.yaml", CHART.1),
+        ("apps/charts/db/templates/a.yaml", CLAIM),
+    ];
+    for (file, text, is_reported) in [
+        ("apps/kustomization.yaml", &*kustomization("nameTemplate: other"), true),
+        ("apps/kustomization.yaml", &kustomization("includeCRDs: true"), false),
+        ("apps/.argocd-source.yaml", "kustomize: {version: v3}", true),
+        ("apps/.argocd-source.yaml", "kustomize: {images: ['web:2']}", false),
+    ] {
+        expect(&review(&files, &[(file, text)]), "not compared: Application", is_reported);
+    }
+}

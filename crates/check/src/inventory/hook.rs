@@ -1,0 +1,90 @@
+//! The hooks of Helm and Argo CD.
+
+use super::{Deployer, Tool};
+use crate::input::is_crd;
+use object::Value;
+
+/// When a hook runs, and when its object is deleted.
+pub(super) struct Hook {
+    pub runs_in_updates: bool,
+    has_unknown_phase: bool,
+    pub is_deleted_before: bool,
+    pub is_deleted_after: bool,
+    pub is_deleted_on_failure: bool,
+}
+
+impl Deployer {
+    /// Returns whether it creates an object as a hook, and never updates it. Either tool may apply a root.
+    pub fn runs_as_hook(&self, object: &Value) -> bool {
+        let is_of_argo = object.annotation("argocd.argoproj.io/hook").is_some_and(|hook| hook != "Skip");
+        let is_of_helm = object.annotation("helm.sh/hook").is_some_and(|hook| hook != "crd-install");
+        match self.tool {
+            // Unlike Argo CD, Helm never deletes a hook that is a CRD.
+            Tool::User | Tool::Helm if is_crd(object) => false,
+            Tool::User | Tool::Argo => is_of_argo || is_of_helm,
+            Tool::Helm => is_of_helm,
+            Tool::Flux | Tool::ArgoSet => false,
+        }
+    }
+
+    /// Returns whether an update meets the object that the last run of a hook has left.
+    pub fn reuses_hook(&self, old: &Value, new: &Value) -> bool {
+        let Some(previous) = self.hook(old).filter(|hook| !hook.is_deleted_after && !new.name().is_empty()) else {
+            return false;
+        };
+        match self.hook(new) {
+            Some(hook) => hook.runs_in_updates && !hook.is_deleted_before,
+            None => self.tool == Tool::Argo && previous.runs_in_updates,
+        }
+    }
+
+    /// Returns whether a sync of Argo CD, or at least its dry run, includes an object.
+    pub fn syncs(&self, object: &Value) -> bool {
+        self.hook(object).is_none_or(|hook| hook.runs_in_updates || hook.is_deleted_on_failure)
+    }
+
+    /// Returns whether Argo CD never applies an object, because it knows none of its hook's phases.
+    pub fn has_unknown_phase(&self, object: &Value) -> bool {
+        self.hook(object).is_some_and(|hook| hook.has_unknown_phase)
+    }
+
+    /// Reads the events and the deletion policy of an object that is a hook.
+    pub(super) fn hook(&self, hook: &Value) -> Option<Hook> {
+        if !self.runs_as_hook(hook) {
+            return None;
+        }
+        // Helm ignores the case of a value, whereas Argo CD ignores a value that is not spelt exactly.
+        let is_argo = self.tool == Tool::Argo;
+        let has = |key: &str, wanted: &str| {
+            let mut values = hook.annotation(key).unwrap_or_default().split(',').map(str::trim);
+            values.any(|value| value == wanted || !is_argo && value.eq_ignore_ascii_case(wanted))
+        };
+        let has_event = |events: &[&str]| events.iter().any(|event| has("helm.sh/hook", event));
+        let has_phase = |phases: &[&str]| is_argo && phases.iter().any(|phase| has("argocd.argoproj.io/hook", phase));
+        let has_policy = |of_helm, of_argo| {
+            has("helm.sh/hook-delete-policy", of_helm)
+                || is_argo && has("argocd.argoproj.io/hook-delete-policy", of_argo)
+        };
+        // Argo CD's own phases take precedence, and every sync is also an installation.
+        let is_upgrade =
+            has_event(&["pre-upgrade", "post-upgrade"]) || is_argo && has_event(&["pre-install", "post-install"]);
+        let runs = has_phase(&["PreSync", "Sync", "PostSync"]) || is_upgrade && !has_phase(&["SyncFail", "Skip"]);
+        let on_success = has_policy("hook-succeeded", "HookSucceeded");
+        let on_failure = has_policy("hook-failed", "HookFailed");
+        let has_default_policy = if is_argo {
+            !on_success && !on_failure
+        } else {
+            hook.annotation("helm.sh/hook-delete-policy").is_none_or(str::is_empty)
+        };
+        Some(Hook {
+            runs_in_updates: runs,
+            has_unknown_phase: is_argo
+                && hook.annotation("argocd.argoproj.io/hook").is_some()
+                && !runs
+                && !has_phase(&["SyncFail", "Skip", "PreDelete", "PostDelete"]),
+            is_deleted_before: has_default_policy || has_policy("before-hook-creation", "BeforeHookCreation"),
+            is_deleted_after: on_success || hook.at(&["spec", "ttlSecondsAfterFinished"]).is_some(),
+            is_deleted_on_failure: is_argo && runs && on_failure || has_phase(&["SyncFail"]),
+        })
+    }
+}

@@ -1,0 +1,98 @@
+//! The objects that a deployer deletes.
+
+use super::{Deployer, Method, Request, Tool, Update, has_argo_option, has_flux_option};
+use crate::input::{Manifest, is_crd};
+use crate::repository::fields::{is_true, text};
+use object::Value;
+
+/// Why a deployer would delete an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// The object has left the source.
+    Prune,
+    /// The deployer itself is deleted.
+    Cascade,
+}
+
+/// Returns whether an object is marked so that Helm does not prune it.
+pub(crate) fn has_keep_policy(object: &Value) -> bool {
+    object.annotation("helm.sh/resource-policy") == Some("keep")
+}
+
+impl Deployer {
+    /// Returns whether it deletes one of its objects for a reason.
+    pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
+        let is_kept_by_helm = has_keep_policy(object);
+        // Only recent versions of Argo CD also read the sync options from the Application.
+        match (self.tool, removal) {
+            (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
+            (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.skips_updates(object) => false,
+            (Tool::Flux, Removal::Prune) => self.is_set(&["spec", "prune"]),
+            (Tool::Flux | Tool::Helm, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
+            (Tool::Flux, Removal::Cascade) => match text(&self.object, &["spec", "deletionPolicy"]) {
+                "" | "MirrorPrune" => self.is_set(&["spec", "prune"]),
+                policy => policy != "Orphan",
+            },
+            (Tool::Argo, Removal::Prune) => {
+                let automated = |key| self.object.at(&["spec", "syncPolicy", "automated", key])?.as_bool();
+                let prunes = automated("prune") == Some(true) && automated("enabled") != Some(false);
+                (prunes || self.may_be_outdated()) && !has_argo_option(object, "Prune=false")
+            }
+            (Tool::Argo, Removal::Cascade) => {
+                let finalizers = self.object.meta_list("finalizers");
+                let cascades = finalizers.iter().any(|name| name.starts_with("resources-finalizer.argocd.argoproj.io"));
+                (cascades || self.may_be_outdated())
+                    && !has_argo_option(object, "Delete=false")
+                    && !is_kept_by_helm
+                    && !is_crd(object)
+            }
+            (Tool::ArgoSet, Removal::Prune) if !self.has_own_policy => true,
+            (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]
+                .contains(&text(&self.object, &["spec", "syncPolicy", "applicationsSync"])),
+            (Tool::Helm, _) => !is_kept_by_helm,
+        }
+    }
+
+    /// Returns whether it deletes the objects that leave its source, apart from marked ones.
+    pub fn prunes(&self) -> bool {
+        self.deletes(&Value::Null, Removal::Prune)
+    }
+
+    /// Returns whether a change to its source can delete objects, by pruning or by recreating them.
+    pub fn may_delete(&self) -> bool {
+        self.prunes() || self.request_for(&Value::Null).update == Update::Force
+    }
+
+    /// Returns whether it records one of its objects, so that it can prune it. Helm does not record the files in `crds`.
+    pub fn tracks(&self, manifest: &Manifest) -> bool {
+        !manifest.is_chart_crd || self.tool != Tool::Helm && self.updates_chart_crds()
+    }
+
+    /// Returns why a sync deletes an object and creates it again, even if the update from `old` to `new` is valid or empty.
+    pub fn recreation(&self, old: &Value, new: &Value) -> Option<&'static str> {
+        let is_hook = |object| self.runs_as_hook(object);
+        if is_hook(new) && !is_hook(old) {
+            return Some("it becomes a hook, so it is deleted and created again");
+        }
+        if self.hook(new).is_some_and(|hook| hook.runs_in_updates && (hook.is_deleted_before || hook.is_deleted_after))
+        {
+            return Some("it is a hook that each update deletes and creates again");
+        }
+        let is_replaced = self.request_for(new) == Request { method: Method::Replace, update: Update::Force };
+        let is_synced = old != new || !self.skips_unchanged();
+        (is_replaced && is_synced)
+            .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
+    }
+
+    /// Returns why an object is deleted if a sync or an upgrade fails, whatever the cause of the failure is.
+    pub fn deletion_on_failure(&self, object: &Value) -> Option<&'static str> {
+        if let Some(hook) = self.hook(object) {
+            return hook.is_deleted_on_failure.then_some("it is a hook that a failed sync deletes");
+        }
+        let remediation = self.object.at(&["spec", "upgrade", "remediation"])?;
+        let has_retries = remediation.get("retries").and_then(Value::as_int).is_some_and(|retries| retries != 0);
+        let uninstalls = text(remediation, &["strategy"]) == "uninstall"
+            && (has_retries || is_true(remediation, &["remediateLastFailure"]));
+        (uninstalls && self.deletes(object, Removal::Cascade)).then_some("Flux uninstalls it if the upgrade fails")
+    }
+}

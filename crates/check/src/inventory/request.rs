@@ -1,0 +1,147 @@
+//! The request that a deployer sends for an object.
+
+use super::{Deployer, Retained, Tool, has_argo_option, has_flux_option};
+use crate::input::{Manifest, is_crd, type_of};
+use crate::repository::fields::{is_true, list, text};
+use object::Value;
+
+/// How an object is sent to the server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Request {
+    pub method: Method,
+    pub update: Update,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Method {
+    /// A create, or a merge patch of an existing object.
+    #[default]
+    Create,
+    /// The same, with a copy of the object in an annotation.
+    ClientSide,
+    ServerSide,
+    /// A create, or an update that also drops the fields that the cluster has set.
+    Replace,
+}
+
+/// The way in which an existing object is updated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Update {
+    #[default]
+    Patch,
+    /// It is recreated if the update is invalid.
+    Force,
+    /// The user has accepted the change, and will recreate it if necessary.
+    Accepted,
+    /// It is left as it is.
+    Skip,
+}
+
+impl Deployer {
+    /// Returns the request that it sends for one of its objects.
+    pub fn request(&self, manifest: &Manifest) -> Request {
+        if self.ignores(&manifest.value) || manifest.is_chart_crd && !self.updates_chart_crds() {
+            return Request { method: Method::Create, update: Update::Skip };
+        }
+        let request = self.request_for(&manifest.value);
+        // An upgrade replaces it with an object of another name, but `helm template` always renders revision 1.
+        let is_replaced = self.is_release() && manifest.is_named_after_revision;
+        if is_replaced { Request { update: Update::Force, ..request } } else { request }
+    }
+
+    /// Returns the method with which it updates one of its objects. A HelmRelease has separate settings for upgrades.
+    pub fn update_method(&self, manifest: &Manifest) -> Method {
+        let installed = self.request(manifest).method;
+        match text(&self.object, &["spec", "upgrade", "serverSideApply"]) {
+            _ if installed == Method::Replace && Retained::of(self, &manifest.value).keeps_binding(&manifest.value) => {
+                Method::Create
+            }
+            _ if self.tool != Tool::Helm || manifest.is_chart_crd => installed,
+            "enabled" => Method::ServerSide,
+            "" | "auto" if installed == Method::ServerSide => installed,
+            _ if self.is_set(&["spec", "upgrade", "force"]) => Method::Replace,
+            _ => Method::Create,
+        }
+    }
+
+    /// Returns whether an object is marked so that it is never applied.
+    pub fn ignores(&self, object: &Value) -> bool {
+        match self.tool {
+            Tool::Flux => has_flux_option(object, "ssa", "ignore") || has_flux_option(object, "reconcile", "disabled"),
+            Tool::Argo => object.annotation("argocd.argoproj.io/hook") == Some("Skip"),
+            Tool::User | Tool::ArgoSet | Tool::Helm => false,
+        }
+    }
+
+    /// Returns whether Flux never updates an object, so that the cluster may lack the annotations that it has in Git.
+    pub fn skips_updates(&self, object: &Value) -> bool {
+        self.tool == Tool::Flux && (self.ignores(object) || has_flux_option(object, "ssa", "IfNotPresent"))
+    }
+
+    /// Returns whether a sync leaves out the objects that have not changed.
+    pub fn skips_unchanged(&self) -> bool {
+        self.has_sync_option("ApplyOutOfSyncOnly=true")
+    }
+
+    /// Returns whether an object is marked in the way that the tool documents for a patch of an existing object.
+    pub fn may_patch(&self, object: &Value) -> bool {
+        let skips_validation = self.has_sync_option("Validate=false") || has_argo_option(object, "Validate=false");
+        match self.tool {
+            Tool::Flux => has_flux_option(object, "ssa", "merge"),
+            Tool::Argo => skips_validation && self.request_for(object).method == Method::ServerSide,
+            Tool::User | Tool::ArgoSet | Tool::Helm => false,
+        }
+    }
+
+    /// Returns whether it drops the unknown fields of an object before it sends it. Flux converts the kinds of
+    /// client-go, except roles, to their Go types (`ssa/normalize` in fluxcd/pkg).
+    pub fn drops_unknown_fields(&self, object: &Value) -> bool {
+        let (group, _, kind) = type_of(object);
+        let is_built_in = kinds::resources().any(|resource| resource.group == group && resource.kind == kind);
+        self.tool == Tool::Flux
+            && is_built_in
+            && !is_crd(object)
+            && !["Role", "ClusterRole", "APIService"].contains(&kind)
+    }
+
+    pub(super) fn request_for(&self, object: &Value) -> Request {
+        let has_option = |option| self.has_sync_option(option) || has_argo_option(object, option);
+        let method = match self.tool {
+            Tool::Flux => Method::ServerSide,
+            Tool::Argo if has_option("Replace=true") => Method::Replace,
+            Tool::Argo if has_argo_option(object, "ServerSideApply=false") => Method::ClientSide,
+            Tool::Argo if has_option("ServerSideApply=true") => Method::ServerSide,
+            Tool::Argo => Method::ClientSide,
+            Tool::Helm if self.is_set(&["spec", "install", "serverSideApply"]) => Method::ServerSide,
+            Tool::User | Tool::ArgoSet | Tool::Helm => Method::Create,
+        };
+        let update = match self.tool {
+            Tool::Flux if self.skips_updates(object) => Update::Skip,
+            Tool::Flux if self.is_set(&["spec", "force"]) || has_flux_option(object, "force", "enabled") => {
+                Update::Force
+            }
+            // Argo CD replaces a CRD or a Namespace with an ordinary update, because of the objects in it.
+            Tool::Argo if method == Method::Replace && (is_crd(object) || type_of(object).2 == "Namespace") => {
+                Update::Patch
+            }
+            // It first runs `kubectl auth reconcile`, which recreates a binding whose role has changed.
+            Tool::Argo if method != Method::Replace && type_of(object).0 == "rbac.authorization.k8s.io" => {
+                Update::Force
+            }
+            Tool::Argo if has_option("Force=true") && method != Method::ServerSide => Update::Force,
+            _ => Update::Patch,
+        };
+        Request { method, update }
+    }
+
+    /// Returns whether it treats the files in a chart's `crds` directory like other objects.
+    pub(super) fn updates_chart_crds(&self) -> bool {
+        let single = self.object.at(&["spec", "source"]);
+        let mut sources = list(&self.object, &["spec", "sources"]).iter().chain(single);
+        match self.tool {
+            Tool::Argo => !sources.any(|source| is_true(source, &["helm", "skipCrds"])),
+            Tool::Helm => text(&self.object, &["spec", "upgrade", "crds"]) == "CreateReplace",
+            Tool::User | Tool::Flux | Tool::ArgoSet => true,
+        }
+    }
+}
