@@ -30,6 +30,8 @@ pub(super) struct Build {
     pub remote_charts: BTreeSet<RemoteChart>,
     /// The local charts whose defaults are known to be overridden.
     pub configured_charts: HashSet<PathBuf>,
+    /// The files and the directories that an Application may pass to a plugin.
+    pub plugin_inputs: Vec<PathBuf>,
     pub source_paths: Vec<SourcePath>,
     /// The entries of kustomizations that need a build option in Argo CD.
     pub options: Vec<(BuildOption, Place)>,

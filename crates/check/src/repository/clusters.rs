@@ -192,7 +192,9 @@ impl<'a> Trees<'a> {
             let is_file = !KUSTOMIZATIONS.contains(&files::name(&root.file)) && files::name(&root.file) != "Chart.yaml";
             let unreached = (Site { name: own.name.clone(), is_cluster: false }, Some(Doubt::Unreached));
             match bootstrapped.get(&root.file.parent()) {
-                _ if clusters.contains_key(&root.node) => (cluster(root), None),
+                _ if clusters.contains_key(&root.node) => {
+                    (cluster(root), self.is_input_of_plugin(root).then_some(Doubt::Plugin))
+                }
                 _ if root.is_named => (own.site.clone(), None),
                 _ if root.tool.is_some() || is_file && self.is_left_out(root) => unreached,
                 Some(entry_point) if is_file => (cluster(entry_point), None),
@@ -222,6 +224,12 @@ impl<'a> Trees<'a> {
             root.is_named || directories.contains(&root.file.parent()) || !lacks_parent && !self.is_left_out(root)
         };
         self.roots.iter().filter(is_entry_point).collect()
+    }
+
+    /// Returns whether an Application of another root may deploy a root through a plugin.
+    fn is_input_of_plugin(&self, root: &Root) -> bool {
+        let others = self.below.iter().filter(|(other, _)| **other != root.node).flat_map(|(_, nodes)| nodes);
+        !root.is_named && others.flat_map(|node| &node.build.plugin_inputs).any(|path| root.file.starts_with(path))
     }
 
     /// Returns whether a root lies beside a kustomization that neither lists it nor is deployed by it.

@@ -190,7 +190,14 @@ fn of_approximation(review: &Review, new: &Deployer) -> Option<Reason> {
     }
     let own = new.opaque.iter().find(|kind| matches!(kind, Opaque::Transformer | Opaque::Field | Opaque::Values));
     let inherited = new.doubt.filter(|doubt| {
-        matches!(doubt, Doubt::IncompleteBuild | Doubt::UnknownField | Doubt::GuessedValues | Doubt::UnknownParameters)
+        matches!(
+            doubt,
+            Doubt::IncompleteBuild
+                | Doubt::UnknownField
+                | Doubt::Plugin
+                | Doubt::GuessedValues
+                | Doubt::UnknownParameters
+        )
     });
     own.map(|kind| affecting(kind.description(), false))
         .or_else(|| Some((Severity::Note, inherited?.reason().to_owned())))

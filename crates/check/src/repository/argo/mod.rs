@@ -177,6 +177,7 @@ impl Source<'_> {
         if has_plugin {
             let written = text(self.value, &["path"]);
             self.skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
+            build.plugin_inputs.extend(self.named_paths());
         }
         has_plugin
     }

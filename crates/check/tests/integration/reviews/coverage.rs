@@ -110,3 +110,14 @@ fn a_catalog_proves_no_rule_in_a_plain_directory_beside_a_cluster() {
         expect(&report, "another version of the schema", severity == "warning");
     }
 }
+
+#[test]
+fn a_root_that_a_plugin_reads_has_no_proof() {
+    let objects = format!("{APPLICATION}---\n{}", CONFIG_MAP.replace("settings", "'<name>'"));
+    for (path, severity) in [("children", "warning"), ("other", "error")] {
+        let parent = parent().replace("path: children", &format!("path: {path}, plugin: {{name: vault}}"));
+        let files = [("root.yaml", &*parent), ("apps/a.yaml", CLAIM), ("other/a.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("children/shop.yaml", &objects)]);
+        assert_eq!(severities(&report, "RFC 1123"), [severity], "{report}");
+    }
+}
