@@ -62,6 +62,8 @@ pub(crate) enum Cause {
     PodSecurity,
     /// Another object lacks what this one refers to.
     Reference,
+    /// A reference that a review has found not to resolve, even outside of a cluster.
+    BrokenReference,
     /// It concerns the difference from the previous version.
     Update,
     /// The update is rejected, and the object is created again.

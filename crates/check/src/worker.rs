@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 14] = [
+const CAUSES: [Cause; 15] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -31,6 +31,7 @@ const CAUSES: [Cause; 14] = [
     Cause::RejectedUpdate,
     Cause::UnknownUpdate,
     Cause::MisspeltField,
+    Cause::BrokenReference,
 ];
 const METHODS: [Method; 4] = [Method::Create, Method::ClientSide, Method::ServerSide, Method::Replace];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];

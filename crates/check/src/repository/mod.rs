@@ -36,7 +36,7 @@ pub use helm::RemoteChart;
 pub(crate) use helm::lookup::calls;
 pub(crate) use other_tools::is_generator;
 pub use pull::{PullError, PullOptions, Pulled, pull};
-pub(crate) use references::{data, is_stub};
+pub(crate) use references::{data, is_filled_by_controller};
 pub use variables::is_variable_name;
 
 use crate::coverage::{Coverage, Gap};

@@ -153,11 +153,14 @@ impl References {
 
 /// Returns whether a controller probably fills a ConfigMap or Secret, as replicators and generators do.
 pub(crate) fn is_stub(object: &Value) -> bool {
-    let mut annotations = entries(object, &["metadata", "annotations"]);
-    let is_empty = data(object).next().is_none();
-    annotations.any(|(key, _)| {
-        is_empty || ["generat", "replicate-from", "/reflects", "/ssa"].iter().any(|it| key.contains(it))
-    })
+    let is_annotated = entries(object, &["metadata", "annotations"]).next().is_some();
+    is_filled_by_controller(object) || is_annotated && data(object).next().is_none()
+}
+
+/// Returns whether an annotation of a ConfigMap or Secret requests its keys from a controller.
+pub(crate) fn is_filled_by_controller(object: &Value) -> bool {
+    let markers = ["generat", "replicate-from", "/reflects", "/ssa"];
+    entries(object, &["metadata", "annotations"]).any(|(key, _)| markers.iter().any(|marker| key.contains(marker)))
 }
 
 /// Returns the entries of a ConfigMap or Secret, without the values that are encrypted.

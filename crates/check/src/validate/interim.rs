@@ -7,6 +7,7 @@ use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::phase::Phase;
 use crate::inventory::{Deployer, Entry, Extent, Interim, Tool};
 use crate::proof::Judgement;
+use crate::references::Change;
 use crate::review::{Edits, Effects, RACE, Renderings, Review, key};
 use object::internal::version::Version;
 use std::collections::{HashMap, HashSet};
@@ -99,10 +100,10 @@ impl Check<'_> {
         let renderings = &Renderings::new(old, new, pairing, namespace);
         let recreated = responses.recreated();
         let review = Review { old, new, pairing, recreated, validated: entries.len(), renderings, ..*whole };
-        let before = Vec::from_iter((0..entries.len()).map(|position| review.previous(position)));
-        let mut judged = self.judge(Revision { entries, ..new }, responses, &[], &before);
-        for ((diagnostics, entry), before) in judged.iter_mut().zip(entries).zip(before) {
-            if before.is_some_and(|before| before.manifest.value == entry.manifest.value) {
+        let change = Change { old, pairing, deleted: &[] };
+        let mut judged = self.judge(Revision { entries, ..new }, responses, Some(change));
+        for (position, (diagnostics, entry)) in judged.iter_mut().zip(entries).enumerate() {
+            if change.previous(position).is_some_and(|before| before.manifest.value == entry.manifest.value) {
                 diagnostics.clear();
             }
         }

@@ -179,8 +179,8 @@ impl<'a> Check<'a> {
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
         effects.take_uncompared(&mut findings, settings);
-        let before = Vec::from_iter(pairing.previous.iter().map(|it| Some(&old_entries[(*it)?])));
-        let mut judged = self.judge(new, responses, &effects.deleted, &before);
+        let change = self.previous.map(|_| references::Change { old, pairing: &pairing, deleted: &effects.deleted });
+        let mut judged = self.judge(new, responses, change);
 
         let mut old_unchecked = HashSet::new();
         if let Some(previous) = self.previous {
@@ -190,7 +190,7 @@ impl<'a> Check<'a> {
                 let responses =
                     self.send(old_entries, old_entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
                 old_unchecked =
-                    baseline::excuse_objects(&mut judged, &self.judge(old, responses, &[], &[]), &review, &pairing);
+                    baseline::excuse_objects(&mut judged, &self.judge(old, responses, None), &review, &pairing);
             }
             self.review_interim(&review, edits, version, &mut effects, &mut judged, runner)?;
             baseline::merge_findings(&mut findings, &previous.input.findings, settings);
@@ -342,19 +342,10 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Adds the diagnostics that do not come from a server, and judges all of them. `before` has the previous versions.
-    fn judge(
-        &self,
-        revision: Revision,
-        mut responses: Responses,
-        deleted: &[(&Site, Entry)],
-        before: &[Option<&Entry>],
-    ) -> Vec<Judged> {
+    /// Adds the diagnostics that do not come from a server, and judges all of them.
+    fn judge(&self, revision: Revision, mut responses: Responses, change: Option<references::Change>) -> Vec<Judged> {
         let Revision { entries, deployers } = revision;
-        let has_unknown = |site: &Site, namespace: &str| {
-            deployers.iter().any(|deployer| deployer.site == *site && references::may_create_in(deployer, namespace))
-        };
-        for (position, diagnostic) in references::check(entries, deleted, has_unknown) {
+        for (position, diagnostic) in references::check(revision, change, self.settings) {
             responses.entries[position].0.push(diagnostic);
         }
         let objects = entries.iter().map(|entry| entry.manifest).chain(&self.sources.manifests).map(|it| &it.value);
@@ -368,7 +359,7 @@ impl<'a> Check<'a> {
             diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
             diagnostics.extend(requests::missing_namespace(&entry, &namespaced));
             diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
-            let previous = before.get(position).copied().flatten();
+            let previous = change.and_then(|change| change.previous(position));
             let facts = Facts {
                 entry,
                 revision,

@@ -8,6 +8,7 @@ mod hooks;
 mod interim;
 mod masking;
 mod obstacles;
+mod references;
 mod releases;
 mod uncompared;
 mod updates;

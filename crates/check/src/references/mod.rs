@@ -1,16 +1,24 @@
-//! References to a key, a port or a claim that the other objects of the same cluster lack.
+//! References to an object, a key or a port that the other objects of the same cluster lack.
 //!
 //! The server accepts such an object, and the rollout fails. A target that is absent altogether may come from an
-//! operator, so it is reported only if the change removes it, or if an unused object has nearly its name.
+//! operator, so it is reported only if the change breaks the reference, or if an unused object has nearly its name.
+
+mod change;
+mod fields;
+
+pub(crate) use change::Change;
 
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::Origin;
 use crate::input::{Manifest, type_of};
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
-use crate::repository::fields::{entries, given, is_true, list, scalar, text};
-use crate::repository::is_stub;
+use crate::repository::fields::{entries, given, list, scalar, text};
+use crate::repository::is_filled_by_controller;
+use crate::settings::Settings;
 use crate::unknown::has_placeholder;
+use change::History;
+use fields::{Reference, references, undeclared_probe_ports};
 use object::internal::spelling::{distance, nearest};
 use object::{Map, Value};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -20,40 +28,51 @@ const CLAIM: &str = "PersistentVolumeClaim";
 /// The kind, the namespace and the name of an object.
 type Name<'a> = [&'a str; 3];
 
-/// A field that names another object, and possibly a key or a port of it.
-struct Reference<'a> {
-    field: String,
-    kind: &'a str,
-    name: &'a str,
-    part: Option<String>,
-}
-
-/// Returns the diagnostics with the positions of their entries. `removed` are the entries that only the previous
-/// revision has, with their current sites.
-pub(crate) fn check(
-    all: &[Entry],
-    removed: &[(&Site, Entry)],
-    has_unknown: impl Fn(&Site, &str) -> bool,
-) -> Vec<(usize, Diagnostic)> {
+/// Returns the diagnostics with the positions of their entries.
+pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Settings) -> Vec<(usize, Diagnostic)> {
     let mut sites: BTreeMap<&Site, Vec<(usize, Entry)>> = BTreeMap::new();
-    for (position, entry) in all.iter().enumerate().filter(|(_, entry)| !entry.deployer.is_unreached()) {
+    for (position, entry) in revision.entries.iter().enumerate().filter(|(_, entry)| !entry.deployer.is_unreached()) {
         sites.entry(&entry.deployer.site).or_default().push((position, *entry));
     }
+    let history = change.map(|change| History::new(change, revision, settings));
     let mut found = Vec::new();
     for (site, members) in sites {
-        let mut objects = Objects { site, by_name: HashMap::new(), used: HashSet::new(), removed: HashSet::new() };
-        objects.removed.extend(removed.iter().filter(|(own, _)| *own == site).map(|(_, it)| name(it.manifest)));
-        members.iter().for_each(|(_, entry)| objects.by_name.entry(name(entry.manifest)).or_default().push(*entry));
-        let references: Vec<_> = members.iter().map(|(_, entry)| references(&entry.manifest.value)).collect();
+        let mut objects = Objects::new(site);
+        members.iter().for_each(|(_, entry)| objects.add(*entry));
+        let references: Vec<_> =
+            members.iter().map(|(_, entry)| references(&entry.manifest.value, settings.reviews)).collect();
         for ((_, entry), references) in members.iter().zip(&references) {
-            objects.used.extend(references.iter().map(|it| [it.kind, entry.manifest.value.namespace(), it.name]));
+            objects.used.extend(references.iter().map(|reference| reference.target(&entry.manifest.value)));
         }
         for ((position, entry), references) in members.iter().zip(&references) {
-            let is_complete = || !has_unknown(site, entry.manifest.value.namespace());
-            let faults = references.iter().filter_map(|it| Some((&*it.field, objects.fault(entry, it, is_complete)?)));
-            for (field, fault) in faults.chain(objects.selector_fault(entry.manifest)).chain(objects.rival(entry)) {
+            let mut warn = |field: &str, fault: String, cause| {
                 let message = if field.is_empty() { fault } else { format!("{field}: {fault}") };
-                found.push((*position, Diagnostic::new(Severity::Warning, field, message).caused_by(Cause::Reference)));
+                found.push((*position, Diagnostic::new(Severity::Warning, field, message).caused_by(cause)));
+            };
+            for reference in references {
+                let fault = match objects.resolve(entry, reference) {
+                    Resolution::Found | Resolution::Unknown => continue,
+                    Resolution::NoObject if reference.is_indirect() => continue,
+                    Resolution::NoObject => objects.absence(reference.target(&entry.manifest.value), revision),
+                    Resolution::NoPart(offered) => missing_part(reference, &offered),
+                };
+                let breakage = history.as_ref().and_then(|history| history.breakage(*position, reference, &objects));
+                let cause =
+                    if breakage.is_some() && settings.reviews { Cause::BrokenReference } else { Cause::Reference };
+                // The keys or ports that a target has are more helpful than the history.
+                let exists = objects.by_name.contains_key(&reference.target(&entry.manifest.value));
+                if let Some(message) = if exists { fault.or(breakage) } else { breakage.or(fault) } {
+                    warn(&reference.field, message, cause);
+                }
+            }
+            for (field, fault) in objects.selector_fault(entry.manifest).into_iter().chain(objects.rival(entry)) {
+                warn(field, fault, Cause::Reference);
+            }
+            if settings.reviews && !is_remote(entry.manifest) {
+                let ports = undeclared_probe_ports(&entry.manifest.value).into_iter();
+                for (field, port) in ports.filter(|(field, _)| !entry.manifest.may_lack_value(field)) {
+                    warn(&field, format!("the container has no port named {port}"), Cause::BrokenReference);
+                }
             }
         }
         found.extend(node_port_conflicts(&members).into_iter().filter(|_| site.is_cluster));
@@ -69,7 +88,7 @@ pub(crate) fn target_namespace(deployer: &Deployer) -> Option<&str> {
 }
 
 /// Returns whether a deployer with unknown objects may create some in a namespace.
-pub(crate) fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
+fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
     let target = target_namespace(deployer);
     deployer.extent != Extent::Whole && target.map_or(deployer.extent == Extent::Failed, |target| target == namespace)
 }
@@ -92,40 +111,54 @@ struct Objects<'a> {
     by_name: HashMap<Name<'a>, Vec<Entry<'a>>>,
     /// The targets of all references.
     used: HashSet<Name<'a>>,
-    removed: HashSet<Name<'a>>,
 }
 
-impl Objects<'_> {
-    fn fault(&self, user: &Entry, reference: &Reference, is_complete: impl Fn() -> bool) -> Option<String> {
-        let Reference { field, kind, name, part } = reference;
-        let target = [*kind, user.manifest.value.namespace(), name];
-        if name.is_empty() || has_placeholder(name) || user.manifest.may_lack_value(field) {
-            return None;
-        }
-        let Some(copies) = self.by_name.get(&target) else {
-            return self.absence(target, is_complete).filter(|_| self.site.is_cluster);
-        };
-        // The user cannot fix a remote chart that is inconsistent in itself.
-        let is_remote = |manifest: &Manifest| matches!(manifest.origin, Origin::Packed { .. });
-        let part = part.as_ref().filter(|part| !part.is_empty() && !has_placeholder(part))?;
-        let mut offered = Vec::new();
-        for copy in copies {
-            offered.extend(parts(copy.manifest).filter(|_| !is_remote(copy.manifest) || !is_remote(user.manifest))?);
-        }
-        if offered.contains(part) {
-            return None;
-        }
-        let noun = if *kind == "Service" { "port" } else { "key" };
-        let hint = match nearest(part, offered.iter().map(String::as_str)) {
-            Some(similar) if noun == "key" => format!("did you mean {similar}?"),
-            _ => format!("it has {}", offered.join(", ")),
-        };
-        Some(format!("{kind} {name} has no {noun} {part}; {hint}"))
+/// The result of following a reference.
+#[derive(PartialEq, Eq)]
+enum Resolution {
+    Found,
+    /// The reference or its target has an unknown part.
+    Unknown,
+    NoObject,
+    /// The target has only these keys or ports.
+    NoPart(Vec<String>),
+}
+
+impl<'a> Objects<'a> {
+    fn new(site: &'a Site) -> Self {
+        Objects { site, by_name: HashMap::new(), used: HashSet::new() }
     }
 
-    fn absence(&self, target @ [kind, namespace, name]: Name, is_complete: impl Fn() -> bool) -> Option<String> {
-        if self.removed.contains(&target) {
-            return Some(format!("this change removes {kind} {name}"));
+    fn add(&mut self, entry: Entry<'a>) {
+        self.by_name.entry(name(entry.manifest)).or_default().push(entry);
+    }
+
+    fn resolve(&self, user: &Entry, reference: &Reference) -> Resolution {
+        let Reference { field, name, part, .. } = reference;
+        let target = reference.target(&user.manifest.value);
+        if name.is_empty() || has_placeholder(name) || user.manifest.may_lack_value(field) || is_built_in(target) {
+            return Resolution::Unknown;
+        }
+        let Some(copies) = self.by_name.get(&target) else { return Resolution::NoObject };
+        let Some(part) = part.as_ref().filter(|part| !part.is_empty() && !has_placeholder(part)) else {
+            return Resolution::Found;
+        };
+        let mut offered = Vec::new();
+        for copy in copies {
+            // The user cannot fix a remote chart that is inconsistent in itself.
+            match parts(copy.manifest).filter(|_| !is_remote(copy.manifest) || !is_remote(user.manifest)) {
+                None => return Resolution::Unknown,
+                Some(parts) if parts.is_empty() && copies.len() > 1 => return Resolution::Unknown,
+                Some(parts) => offered.extend(parts),
+            }
+        }
+        if offered.contains(part) { Resolution::Found } else { Resolution::NoPart(offered) }
+    }
+
+    /// Explains why an absent object is probably a mistake, whatever the previous revision had.
+    fn absence(&self, target @ [kind, namespace, name]: Name, revision: Revision) -> Option<String> {
+        if !self.site.is_cluster {
+            return None;
         }
         let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
         let unused = self.by_name.keys().filter(|other| other[..2] == target[..2] && !self.used.contains(*other));
@@ -135,7 +168,9 @@ impl Objects<'_> {
             return Some(format!("the cluster's objects have no {kind} {name}; did you mean {similar}?"));
         }
         let is_generated = |other: &Name| other[..2] == ["StatefulSet", namespace] && name.contains(other[2]);
-        let is_missing = kind == CLAIM && is_complete() && !self.by_name.keys().any(is_generated);
+        let has_unknown =
+            || revision.deployers.iter().any(|other| other.site == *self.site && may_create_in(other, namespace));
+        let is_missing = kind == CLAIM && !has_unknown() && !self.by_name.keys().any(is_generated);
         is_missing.then(|| format!("the cluster's objects have no {kind} {name}, so the Pod waits until it exists"))
     }
 
@@ -153,7 +188,7 @@ impl Objects<'_> {
         };
         let neighbours = || self.by_name.iter().filter(|(name, _)| name[1] == namespace).flat_map(|(_, all)| all);
         let (kind, name) = (workload.kind(), workload.name());
-        if matches!(service.origin, Origin::Packed { .. }) {
+        if is_remote(service) {
             return None;
         }
         if !is_selected(workload) {
@@ -193,6 +228,39 @@ impl Objects<'_> {
     }
 }
 
+/// Describes a key or a port that a target lacks. A controller may fill a target that has none.
+fn missing_part(Reference { kind, name, part, .. }: &Reference, offered: &[String]) -> Option<String> {
+    let part = part.as_ref().filter(|_| !offered.is_empty())?;
+    let noun = if *kind == "Service" { "port" } else { "key" };
+    let hint = match nearest(part, offered.iter().map(String::as_str)) {
+        Some(similar) if noun == "key" => format!("did you mean {similar}?"),
+        _ => format!("it has {}", offered.join(", ")),
+    };
+    Some(format!("{kind} {name} has no {noun} {part}; {hint}"))
+}
+
+fn is_remote(manifest: &Manifest) -> bool {
+    matches!(manifest.origin, Origin::Packed { .. })
+}
+
+/// Returns whether Kubernetes creates an object by itself.
+fn is_built_in([kind, _, name]: Name) -> bool {
+    match kind {
+        "ServiceAccount" => name == "default",
+        "ConfigMap" => name == "kube-root-ca.crt",
+        "PriorityClass" => name.starts_with("system-"),
+        "Role" => name.starts_with("system:") || name == "extension-apiserver-authentication-reader",
+        "ClusterRole" => name.starts_with("system:") || ["cluster-admin", "admin", "edit", "view"].contains(&name),
+        _ => false,
+    }
+}
+
+/// Removes the namespace from the name of a cluster-scoped target.
+fn scoped([kind, namespace, name]: Name<'_>) -> Name<'_> {
+    let is_global = matches!(kind, "ClusterRole" | "IngressClass" | "PriorityClass" | "RuntimeClass" | "StorageClass");
+    [kind, if is_global { "" } else { namespace }, name]
+}
+
 fn pod_labels(workload: &Manifest) -> Option<&Map> {
     workload.value.at(&["spec", "template", "metadata", "labels"])?.as_object()
 }
@@ -205,7 +273,7 @@ pub(crate) fn name(manifest: &Manifest) -> Name<'_> {
         ("external-secrets.io", _, "ExternalSecret") => ("Secret", given(object, &["spec", "target", "name"])),
         (_, _, kind) => (kind, None),
     };
-    [kind, object.namespace(), name.unwrap_or(object.name())]
+    scoped([kind, object.namespace(), name.unwrap_or(object.name())])
 }
 
 /// Returns the keys or the ports of a target, or `None` if it may have others.
@@ -219,90 +287,22 @@ fn parts(target: &Manifest) -> Option<Vec<String>> {
             .iter()
             .flat_map(|port| [scalar(port, &["port"]), scalar(port, &["name"])])
             .collect(),
-        ("", _, "Secret" | "ConfigMap") if !is_stub(object) => keys(&[&["data"], &["stringData"], &["binaryData"]]),
+        ("", _, "Secret" | "ConfigMap") if !is_filled_by_controller(object) => {
+            keys(&[&["data"], &["stringData"], &["binaryData"]])
+        }
         (_, _, "SealedSecret") => keys(&[&["spec", "encryptedData"], &["spec", "template", "data"]]),
         (_, _, "ExternalSecret") if object.at(&["spec", "dataFrom"]).is_none() => {
             let fetched = list(object, &["spec", "data"]).iter().map(|entry| scalar(entry, &["secretKey"]));
             let templated: Vec<String> = keys(&[&["spec", "target", "template", "data"]]);
             let is_open = object.at(&["spec", "target", "template", "templateFrom"]).is_some()
                 || text(object, &["spec", "target", "creationPolicy"]) == "Merge";
-            fetched.chain(templated).filter(|_| !is_open).collect()
+            (!is_open).then(|| fetched.chain(templated).collect())?
         }
         _ => return None,
     };
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-    let is_known = !parts.is_empty() && !parts.iter().any(|part| has_placeholder(part)) && !target.may_lack_value("");
+    let is_known = !parts.iter().any(|part| has_placeholder(part)) && !target.may_lack_value("");
     is_known.then_some(parts)
-}
-
-fn references(object: &Value) -> Vec<Reference<'_>> {
-    let mut found = Vec::new();
-    match type_of(object) {
-        ("", _, "Pod") | ("apps" | "batch" | "networking.k8s.io" | "gateway.networking.k8s.io" | "autoscaling", ..) => {
-            object.get("spec").into_iter().for_each(|spec| collect(spec, &mut vec![Step::Key("spec")], &mut found));
-        }
-        _ => {}
-    }
-    found
-}
-
-#[derive(Clone, Copy)]
-enum Step<'a> {
-    Key(&'a str),
-    Index(usize),
-}
-
-/// Collects the references in `value`, which is at `path`.
-fn collect<'a>(value: &'a Value, path: &mut Vec<Step<'a>>, found: &mut Vec<Reference<'a>>) {
-    let key = path.iter().rev().find_map(|step| if let Step::Key(key) = step { Some(*key) } else { None });
-    let Some((kind, name_field, parts)) = value.as_object().and(key).and_then(|key| target(key, value)) else {
-        let fields = entries(value, &[]).map(|(key, field)| (Step::Key(key), field));
-        let items = list(value, &[]).iter().enumerate().map(|(index, item)| (Step::Index(index), item));
-        for (step, child) in fields.chain(items).filter(|(_, it)| matches!(it, Value::Object(_) | Value::Array(_))) {
-            path.push(step);
-            collect(child, path, found);
-            path.pop();
-        }
-        return;
-    };
-    let field = path.iter().fold(String::new(), |field, step| match step {
-        Step::Key(key) => crate::field::child(&field, key),
-        Step::Index(index) => format!("{field}[{index}]"),
-    });
-    let name = text(value, &[name_field]);
-    if parts.is_empty() {
-        found.push(Reference { field: format!("{field}.{name_field}"), kind, name, part: None });
-    }
-    found.extend(parts.into_iter().map(|(below, part)| Reference {
-        field: format!("{field}.{below}"),
-        kind,
-        name,
-        part: Some(part),
-    }));
-}
-
-/// The kind of a target, the field with its name, and the needed keys or ports with their fields.
-type Target<'a> = (&'a str, &'static str, Vec<(String, String)>);
-
-/// Reads a required reference within one namespace from the value of a field named `key`.
-fn target<'a>(key: &str, value: &'a Value) -> Option<Target<'a>> {
-    let part = |path: &[&str]| value.at(path).map(|_| (path.join("."), scalar(value, path)));
-    let items = || {
-        let items = list(value, &["items"]).iter().enumerate();
-        items.map(|(index, item)| (format!("items[{index}].key"), scalar(item, &["key"]))).collect()
-    };
-    Some(match key {
-        _ if is_true(value, &["optional"]) || value.get("namespace").is_some() => return None,
-        "secretKeyRef" | "secretRef" => ("Secret", "name", Vec::from_iter(part(&["key"]))),
-        "configMapKeyRef" | "configMapRef" => ("ConfigMap", "name", Vec::from_iter(part(&["key"]))),
-        "secret" => ("Secret", if value.get("name").is_some() { "name" } else { "secretName" }, items()),
-        "configMap" => ("ConfigMap", "name", items()),
-        "persistentVolumeClaim" => (CLAIM, "claimName", Vec::new()),
-        "service" => ("Service", "name", Vec::from_iter(part(&["port", "number"]).or(part(&["port", "name"])))),
-        "backendRefs" => (given(value, &["kind"]).unwrap_or("Service"), "name", Vec::from_iter(part(&["port"]))),
-        "scaleTargetRef" => (text(value, &["kind"]), "name", Vec::new()),
-        _ => return None,
-    })
 }
 
 /// Returns a diagnostic for each node port that an earlier Service of the cluster has. The server would reject it.

@@ -1,0 +1,113 @@
+//! Decides whether a change breaks a reference: it resolved in the previous revision, and does not in the current one.
+
+use super::fields::{Reference, references};
+use super::{Name, Objects, Resolution, may_create_in, name};
+use crate::inventory::pairing::{Pairing, Revision};
+use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
+use crate::review::is_accepted;
+use crate::settings::Settings;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// The difference from the previous revision.
+#[derive(Clone, Copy)]
+pub(crate) struct Change<'a> {
+    pub old: Revision<'a>,
+    pub pairing: &'a Pairing<'a>,
+    /// The previous entries that are deleted for good, with their current sites.
+    pub deleted: &'a [(&'a Site, Entry<'a>)],
+}
+
+impl<'a> Change<'a> {
+    /// Returns the previous version of a current entry.
+    pub fn previous(&self, position: usize) -> Option<&'a Entry<'a>> {
+        self.old.entries.get((*self.pairing.previous.get(position)?)?)
+    }
+}
+
+/// The facts that decide whether a change breaks a reference.
+pub(super) struct History<'a> {
+    change: Change<'a>,
+    new: Revision<'a>,
+    settings: &'a Settings,
+    /// The previous objects, by their current sites.
+    before: HashMap<&'a Site, Objects<'a>>,
+    deleted: HashSet<(&'a Site, Name<'a>)>,
+    /// The current objects outside of clusters. Any of their roots may be applied to the same cluster.
+    unplaced: HashSet<Name<'a>>,
+}
+
+impl<'a> History<'a> {
+    pub fn new(change: Change<'a>, new: Revision<'a>, settings: &'a Settings) -> Self {
+        let mut before = HashMap::new();
+        for entry in change.old.entries.iter().filter(|entry| !entry.deployer.is_unreached()) {
+            let site = change.pairing.site(entry.deployer);
+            before.entry(site).or_insert_with(|| Objects::new(site)).add(*entry);
+        }
+        let deleted = change.deleted.iter().map(|(site, entry)| (*site, name(entry.manifest))).collect();
+        let unplaced =
+            new.entries.iter().filter(|entry| !entry.deployer.site.is_cluster && !entry.deployer.is_unreached());
+        let unplaced = unplaced.map(|entry| name(entry.manifest)).collect();
+        History { change, new, settings, before, deleted, unplaced }
+    }
+
+    /// Explains how the change breaks a reference of the entry at `position` that does not resolve in `now`. The first
+    /// rule that applies decides.
+    pub fn breakage(&self, position: usize, reference: &Reference, now: &Objects) -> Option<String> {
+        let Reference { kind, name, .. } = *reference;
+        let user = self.new.entries.get(position)?;
+        let target = reference.target(&user.manifest.value);
+        let before = self.before.get(now.site)?;
+        let exists = now.by_name.contains_key(&target);
+        if !exists && !now.site.is_cluster && (!self.settings.reviews || self.unplaced.contains(&target)) {
+            return None;
+        }
+        if !exists && self.deleted.contains(&(now.site, target)) {
+            return Some(format!("this change removes {kind} {name}"));
+        }
+        if !self.settings.reviews || is_accepted(self.settings, user.manifest, now.site) {
+            return None;
+        }
+        let old_user = self.change.previous(position);
+        let mut old_references = old_user.map(|old| references(&old.manifest.value, true)).unwrap_or_default();
+        old_references.retain(|old| old.is_like(reference));
+        if exists {
+            let part = reference.part.as_ref()?;
+            let old_user = old_user.unwrap_or(user);
+            let resolved = |old: &Reference| before.resolve(old_user, old) == Resolution::Found;
+            // The name of a generated object changes with its keys.
+            let is_renamed = |old: &&Reference| {
+                old.part == reference.part && !now.by_name.contains_key(&old.target(&old_user.manifest.value))
+            };
+            let had_part = resolved(reference) || old_references.iter().filter(is_renamed).any(resolved);
+            return had_part.then(|| format!("this change removes {part} from {kind} {name}"));
+        }
+        // An object that has left the files without being deleted is still in the cluster.
+        if before.by_name.contains_key(&target) || self.may_be_unknown(target, now.site) {
+            return None;
+        }
+        let mut new_references = references(&user.manifest.value, true);
+        new_references.retain(|new| new.is_like(reference));
+        let old_user = &old_user?.manifest.value;
+        let old_targets: BTreeSet<Name> = old_references.iter().map(|old| old.target(old_user)).collect();
+        let new_targets: BTreeSet<Name> = new_references.iter().map(|new| new.target(&user.manifest.value)).collect();
+        // Positions in lists shift, so it replaces a reference only if more have gone than have resolving successors.
+        let gone = old_targets.difference(&new_targets).filter(|old| before.by_name.contains_key(*old));
+        let gone = Vec::from_iter(gone.map(|[.., name]| *name));
+        let successors = new_targets.difference(&old_targets).filter(|new| now.by_name.contains_key(*new));
+        (!old_targets.contains(&target) && gone.len() > successors.count())
+            .then(|| format!("nothing is known to create {kind} {name}, which replaces {}", gone.join(" or ")))
+    }
+
+    /// Returns whether an object may be among those that could not be built. Helm starts their names with the release's.
+    fn may_be_unknown(&self, [_, namespace, name]: Name, site: &Site) -> bool {
+        let may_create = |deployer: &Deployer| {
+            let is_in_scope = if namespace.is_empty() {
+                deployer.extent != Extent::Whole
+            } else {
+                may_create_in(deployer, namespace)
+            };
+            deployer.tool != Tool::User && is_in_scope && name.starts_with(deployer.object.name())
+        };
+        self.new.deployers.iter().any(|deployer| deployer.site == *site && may_create(deployer))
+    }
+}
