@@ -87,7 +87,13 @@ pub(super) fn assemble(
             None => placements[&node.root].clone(),
         };
         deployer.site = site;
-        deployer.doubt = deployer.doubt.max(doubt);
+        // A plugin that can change an Application has not read the files that the Application names.
+        let ends_at_declaration =
+            doubt == Some(Doubt::Plugin) && deployer.tool == Tool::Argo && argo::only_names_files(&deployer.object);
+        let doubt_of_declaration = deployer.doubt.max(doubt);
+        if !ends_at_declaration {
+            deployer.doubt = doubt_of_declaration;
+        }
         let needed = node.build.source_paths.iter().map(|source| super::paths::within(&source.path)).collect();
         let revisions = source_paths::report(&mut node.build, &paths, &context.names);
         if context.sources.reviews {
@@ -121,7 +127,10 @@ pub(super) fn assemble(
             }
             flux::report_variables(&flux, unset, &declared, &installation, &mut missing_sources, &mut node.build);
         }
-        findings.extend(node.build.findings.drain(..).map(|finding| (finding, deployer.doubt)));
+        for finding in node.build.findings.drain(..) {
+            let is_of_declaration = deployer.place.as_ref().is_some_and(|place| place.source().name == finding.file);
+            findings.push((finding, if is_of_declaration { doubt_of_declaration } else { deployer.doubt }));
+        }
         node.build.manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
         all.append(node.build);
         listed.push(deployer.clone());

@@ -115,6 +115,20 @@ pub(super) fn allows_own_policy<'a>(manifests: impl Iterator<Item = &'a Manifest
     settings.peek().is_some() && settings.all(|value| value.as_bool() == Some(true) || value.as_str() == Some("true"))
 }
 
+/// Returns whether an Application deploys its files as they are, so that no text of its own can end in their objects.
+/// Its name and its namespace can, so they must be free of the characters that mark a placeholder.
+pub(super) fn only_names_files(application: &Value) -> bool {
+    let is_literal =
+        |name: &str| name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-.".contains(c));
+    let is_location = |key: &str| ["repoURL", "targetRevision", "path", "directory"].contains(&key);
+    let sources =
+        Vec::from_iter(application.at(&["spec", "source"]).into_iter().chain(list(application, &["spec", "sources"])));
+    !sources.is_empty()
+        && sources.iter().all(|source| entries(source, &[]).all(|(key, _)| is_location(key)))
+        && is_literal(application.name())
+        && is_literal(text(application, &["spec", "destination", "namespace"]))
+}
+
 impl Application {
     pub fn written(manifest: &Manifest) -> Self {
         Application {

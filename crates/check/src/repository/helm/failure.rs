@@ -1,10 +1,13 @@
 //! Decides whether a failure of `helm template` would also happen in the cluster.
 
-use super::{Release, Values, remote};
+use super::flow::{self, ClusterFact};
+use super::{Release, Values, lookup, remote};
 use crate::coverage::Gap;
 use crate::repository::Context;
 use crate::{field, secrets, unknown};
 use object::Value;
+use runtime::internal::Semantics;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Returns whether a template or a values file is malformed, which no value or dependency can change.
@@ -14,12 +17,28 @@ pub(super) fn is_syntax_error(cause: &str) -> bool {
         || cause.starts_with("cannot load values.yaml")
 }
 
-/// Returns the unknown input that may have caused a failure. `chart` is the directory or the archive.
+/// Returns the facts about the cluster on which a failure may depend. `staged` is `chart` with its dependencies.
+pub(super) fn cluster_facts(context: &Context<'_>, chart: &Path, staged: &Path, cause: &str) -> BTreeSet<ClusterFact> {
+    if context.sources.reviews || context.sources.semantics >= Semantics::V0_5 {
+        return flow::facts_behind(&lookup::templates(staged), cause);
+    }
+    // The exit codes of 0.4 follow from the lines before the failure.
+    let expressions = [
+        (ClusterFact::Version, ".KubeVersion"),
+        (ClusterFact::Apis, ".APIVersions"),
+        (ClusterFact::Objects, "lookup "),
+    ];
+    expressions.into_iter().filter(|(_, text)| precedes(chart, cause, text)).map(|(fact, _)| fact).collect()
+}
+
+/// Returns the unknown input that may have caused a failure. `chart` is the directory or the archive, and `facts` is the
+/// result of [`cluster_facts`].
 pub(super) fn unknown_input(
     context: &Context<'_>,
     release: &Release,
     chart: &Path,
     cause: &str,
+    facts: &BTreeSet<ClusterFact>,
 ) -> Option<(Gap, &'static str)> {
     let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| cause.contains(phrase));
     // A chart demands a value with `required`, `fail` or its schema, or by a default of null.
@@ -29,8 +48,8 @@ pub(super) fn unknown_input(
     };
     let is_declared = release.owner.is_some() || release.is_inferred;
     let is_deliberate = mentions(&["execution error"]);
-    let needs_version = mentions(&["requires kubeVersion"]) || is_deliberate && reads(chart, cause, ".KubeVersion");
-    let needs_cluster = is_deliberate && reads(chart, cause, ".APIVersions") || reads(chart, cause, "lookup ");
+    let needs_version = mentions(&["requires kubeVersion"]) || is_deliberate && facts.contains(&ClusterFact::Version);
+    let needs_cluster = is_deliberate && facts.contains(&ClusterFact::Apis) || facts.contains(&ClusterFact::Objects);
     let has_unknown_values = release.lacks_values() || release.has_untyped_values() || unknown::has_placeholder(cause);
     match () {
         () if chart.is_file() && !remote::is_intact(chart) => {
@@ -108,17 +127,12 @@ fn rejects_known_value(release: &Release, cause: &str) -> bool {
 }
 
 /// Returns whether the lines of a template that lead to a failure contain an expression.
-fn reads(chart: &Path, cause: &str, expression: &str) -> bool {
+fn precedes(chart: &Path, cause: &str, expression: &str) -> bool {
     const PRECEDING_LINES: usize = 8;
-    let inspects = |position: &str| {
-        let mut parts = position.split_once('/')?.1.split(':');
-        let (name, line): (_, usize) = (parts.next()?, parts.next()?.parse().ok()?);
-        let text = template(chart, name)?;
-        let mut lines = text.lines().take(line).skip(line.saturating_sub(PRECEDING_LINES));
-        Some(lines.any(|line| line.contains(expression)))
-    };
-    let mut positions = cause.split([' ', '(', ')']).filter(|word| word.contains("/templates/"));
-    positions.any(|position| inspects(position) == Some(true))
+    flow::positions(cause).any(|(name, line, _)| {
+        let text = template(chart, name).unwrap_or_default();
+        text.lines().take(line).skip(line.saturating_sub(PRECEDING_LINES)).any(|line| line.contains(expression))
+    })
 }
 
 #[cfg(test)]

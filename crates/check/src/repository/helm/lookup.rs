@@ -22,39 +22,55 @@ impl Reads {
     /// `chart` is a directory or an archive.
     pub fn of(chart: &Path) -> Self {
         let mut reads = Reads::default();
-        reads.add_chart(chart, MAX_DEPTH);
+        templates(chart).iter().for_each(|(_, text)| reads.add_template(text));
         reads
     }
 
-    fn add_chart(&mut self, chart: &Path, depth: usize) {
-        if chart.is_file() {
-            return self.add_archive(&std::fs::read(chart).unwrap_or_default(), depth);
-        }
-        let templates = paths::expand(chart, "templates/**/*").into_iter().filter(|path| path.is_file());
-        templates.flat_map(std::fs::read).for_each(|template| self.add_template(&template));
-        if depth > 0 {
-            paths::expand(chart, "charts/*").iter().for_each(|dependency| self.add_chart(dependency, depth - 1));
-        }
-    }
-
-    fn add_archive(&mut self, archive: &[u8], depth: usize) {
-        let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(archive).take(MAX_UNPACKED));
-        for mut entry in archive.entries().into_iter().flatten().map_while(Result::ok) {
-            let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-            let is_dependency = depth > 0 && name.ends_with(".tgz");
-            let mut content = Vec::new();
-            if (is_dependency || name.contains("/templates/")) && entry.read_to_end(&mut content).is_ok() {
-                if is_dependency { self.add_archive(&content, depth - 1) } else { self.add_template(&content) }
-            }
-        }
-    }
-
-    fn add_template(&mut self, template: &[u8]) {
-        let text = String::from_utf8_lossy(template);
-        self.calls_lookup |= calls(&text, |function| function == "lookup");
+    fn add_template(&mut self, text: &str) {
+        self.calls_lookup |= calls(text, |function| function == "lookup");
         // The name can reach the test through a variable or a helper.
         if text.to_ascii_lowercase().contains("apiversions") {
             self.apis.extend(text.split(['"', '`']).filter(|it| capabilities::is_custom_entry(it)).map(str::to_owned));
+        }
+    }
+}
+
+/// Returns the path and the text of each template of a chart and of its dependencies.
+pub(super) fn templates(chart: &Path) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    add_chart(chart, "", MAX_DEPTH, &mut found);
+    found
+}
+
+fn add_chart(chart: &Path, prefix: &str, depth: usize, found: &mut Vec<(String, String)>) {
+    if chart.is_file() {
+        return add_archive(&std::fs::read(chart).unwrap_or_default(), prefix, depth, found);
+    }
+    let name = |path: &Path| format!("{prefix}{}", path.strip_prefix(chart).unwrap_or(path).display());
+    for path in paths::expand(chart, "templates/**/*").into_iter().filter(|path| path.is_file()) {
+        found.extend(std::fs::read(&path).map(|text| (name(&path), String::from_utf8_lossy(&text).into_owned())));
+    }
+    if depth > 0 {
+        for dependency in paths::expand(chart, "charts/*") {
+            add_chart(&dependency, &format!("{}/", name(&dependency)), depth - 1, found);
+        }
+    }
+}
+
+fn add_archive(archive: &[u8], prefix: &str, depth: usize, found: &mut Vec<(String, String)>) {
+    let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(archive).take(MAX_UNPACKED));
+    for mut entry in archive.entries().into_iter().flatten().map_while(Result::ok) {
+        let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let is_dependency = depth > 0 && path.ends_with(".tgz");
+        let mut content = Vec::new();
+        if (is_dependency || path.contains("/templates/")) && entry.read_to_end(&mut content).is_ok() {
+            // The first step is the chart's name.
+            let name = format!("{prefix}{}", path.split_once('/').map_or(&*path, |(_, below)| below));
+            if is_dependency {
+                add_archive(&content, &format!("{name}/"), depth - 1, found);
+            } else {
+                found.push((name, String::from_utf8_lossy(&content).into_owned()));
+            }
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Helm releases: a chart with the values that deploy it, rendered by the user's `helm`.
 
+mod actions;
 mod capabilities;
 mod failure;
+mod flow;
 mod locate;
 pub(super) mod lookup;
 mod remote;
@@ -313,6 +315,11 @@ impl Release {
                 Finding::in_file(severity, &file, 0, message + &label)
             }
         }
+    }
+
+    /// Returns whether its defaults only stand in for releases that are counted elsewhere.
+    fn is_stand_in(&self) -> bool {
+        self.owner.is_none() && self.lacks_values() && !self.is_inferred
     }
 
     /// Returns the severity of missing coverage. `--strict` requires it only for a chart that is checked alone.

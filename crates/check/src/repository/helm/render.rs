@@ -1,5 +1,6 @@
 //! Runs `helm template` for a release.
 
+use super::flow::ClusterFact;
 use super::stage::{self, Stager};
 use super::{Location, Release, Values, capabilities, failure, locate, lookup, remote};
 use crate::coverage::Gap;
@@ -13,7 +14,7 @@ use crate::review::loss::is_data;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
 use object::yaml;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -37,8 +38,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     let Rendering { mut build, missing, unknown_apis, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
     let is_library = release.directory().is_some_and(|chart| is_library(chart));
-    // The defaults only stand in for releases that are counted elsewhere.
-    let is_stand_in = release.owner.is_none() && release.lacks_values() && !release.is_inferred;
+    let is_stand_in = release.is_stand_in();
     if context.sources.reviews && !is_stand_in {
         for chart in release.directory().into_iter().chain(&build.configured_charts) {
             let files = ["values.yaml", "templates/**/*"].into_iter().flat_map(|it| paths::expand(chart, it));
@@ -136,6 +136,8 @@ struct Rendering<'a> {
     missing: Vec<String>,
     /// In a review, the APIs for which the chart tests, and that the repository neither defines nor uses.
     unknown_apis: Vec<String>,
+    /// The facts about the cluster on which the failure of Helm may depend.
+    facts: BTreeSet<ClusterFact>,
     build: Build,
 }
 
@@ -149,6 +151,7 @@ impl<'a> Rendering<'a> {
             inspects_chart: false,
             missing: Vec::new(),
             unknown_apis: Vec::new(),
+            facts: BTreeSet::new(),
             build: Build::default(),
         }
     }
@@ -173,15 +176,15 @@ impl<'a> Rendering<'a> {
             Ok(Ok(manifests)) => return self.post_render(manifests),
             Ok(Err(finding)) => self.report(Severity::Unreadable, &format!("helm failed: {}", finding.message)),
             Err(RunError::Failed(cause)) if !self.missing.is_empty() && !failure::is_syntax_error(&cause) => {
-                self.report(
-                    self.release.gap_severity(),
-                    &format!("not checked: helm failed without the dependencies: {cause}"),
-                );
+                let message = format!("not checked: helm failed without the dependencies: {cause}");
+                self.report(self.severity_of_unproven_failure(), &message);
             }
-            Err(RunError::Failed(cause)) => match failure::unknown_input(self.context, self.release, &chart, &cause) {
-                Some((gap, reason)) => self.gap(gap, &format!("{reason}: {cause}")),
-                None => self.report(Severity::Error, &format!("helm failed: {cause}")),
-            },
+            Err(RunError::Failed(cause)) => {
+                match failure::unknown_input(self.context, self.release, &chart, &cause, &self.facts) {
+                    Some((gap, reason)) => self.unproven_failure(gap, &format!("{reason}: {cause}")),
+                    None => self.report(Severity::Error, &format!("helm failed: {cause}")),
+                }
+            }
             Err(error) => self.report(Severity::Unreadable, &format!("helm failed: {error}")),
         }
         None
@@ -214,7 +217,7 @@ impl<'a> Rendering<'a> {
         if release.upgrade_flags.is_some() && reads.calls_lookup {
             self.build.opaque(Opaque::Lookup, Vec::new());
         }
-        command.arg(staged);
+        command.arg(&staged);
         let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         // As a flag's value, the name cannot be taken for another flag.
         command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
@@ -235,6 +238,9 @@ impl<'a> Rendering<'a> {
         if result.as_ref().is_err_and(RunError::needs_network) {
             self.report(release.gap_severity(), "not checked: values.schema.json refers to a remote schema");
             result = context.cache.run(command.arg("--skip-schema-validation"), root);
+        }
+        if let Err(RunError::Failed(cause)) = &result {
+            self.facts = failure::cluster_facts(context, chart, &staged, cause);
         }
         result.map_err(|error| copies.iter().fold(error, |error, (copy, name)| error.edit(|it| it.replace(copy, name))))
     }
@@ -300,7 +306,7 @@ impl<'a> Rendering<'a> {
             let report = |error: RunError| {
                 let message = format!("the post-renderer failed: {error}");
                 match error {
-                    _ if is_partial => self.gap(Gap::UnknownValues, &message),
+                    _ if is_partial => self.unproven_failure(Gap::UnknownValues, &message),
                     RunError::Failed(_) => self.report(Severity::Error, &message),
                     _ => self.report(Severity::Unreadable, &message),
                 }
@@ -317,9 +323,23 @@ impl<'a> Rendering<'a> {
         self.build.findings.push(self.release.finding(self.context, severity, message));
     }
 
+    /// Returns the severity of a failure that an unknown input may have caused. A review turns the warning into a note
+    /// if the previous revision has it too.
+    fn severity_of_unproven_failure(&self) -> Severity {
+        let is_reviewed = self.context.sources.reviews && !self.release.is_stand_in();
+        if is_reviewed { Severity::Warning } else { self.release.gap_severity() }
+    }
+
+    fn unproven_failure(&mut self, gap: Gap, reason: &str) {
+        self.add_gap(gap, self.severity_of_unproven_failure(), reason);
+    }
+
     fn gap(&mut self, gap: Gap, reason: &str) {
-        let finding =
-            self.release.finding(self.context, self.release.gap_severity(), &format!("not checked: {reason}"));
+        self.add_gap(gap, self.release.gap_severity(), reason);
+    }
+
+    fn add_gap(&mut self, gap: Gap, severity: Severity, reason: &str) {
+        let finding = self.release.finding(self.context, severity, &format!("not checked: {reason}"));
         self.build.gap(gap, finding);
     }
 }

@@ -121,3 +121,37 @@ fn a_root_that_a_plugin_reads_has_no_proof() {
         assert_eq!(severities(&report, "RFC 1123"), [severity], "{report}");
     }
 }
+
+#[test]
+fn a_plugin_reaches_the_files_of_an_application_only_through_its_settings() {
+    let parent = parent().replace("path: children", "path: children, plugin: {name: vault}");
+    let invalid = CONFIG_MAP.replace("settings", "Settings");
+    let placeholder = APPLICATION.replace("namespace: default", "namespace: '<namespace>'");
+    for (application, message, severity) in
+        [(APPLICATION, "RFC 1123", "error"), (&placeholder, "not found; a plugin", "warning")]
+    {
+        let files = [("root.yaml", &*parent), ("children/shop.yaml", application), ("apps/a.yaml", CLAIM)];
+        let report = review(&files, &[("apps/b.yaml", &invalid)]);
+        assert_eq!(severities(&report, message), [severity], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_new_failure_of_helm_is_at_least_a_warning() {
+    let unrelated = "{{ $secret := lookup `v1` `Secret` `a` `b` }}\n{{ required `set a host` .Values.host }}";
+    let related = unrelated.replace(".Values.host", "$secret.data");
+    for (template, severity) in [(unrelated, "error"), (&related, "warning")] {
+        let files = |template| [CHART, ("release.yaml", RELEASE), (TEMPLATE, template)];
+        assert_eq!(severities(&review(&files(CLAIM), &[(TEMPLATE, template)]), "set a host (release"), [severity]);
+        let unchanged = repository(&files(template));
+        assert_eq!(severities(&compare(unchanged.path(), unchanged.path()), "set a host (release"), ["note"]);
+    }
+    // Outside of a review, the exit code of 0.4 stays.
+    let root = repository(&[CHART, ("release.yaml", RELEASE), (TEMPLATE, unrelated)]);
+    for (semantics, severity) in [(Default::default(), "note"), (runtime::internal::Semantics::V0_5, "error")] {
+        let inventory = read_repository(&Sources { reviews: false, semantics, ..sources(root.path()) });
+        let report = run(&inventory, None, &Settings::default()).unwrap().json(&inventory.coverage);
+        assert_eq!(severities(&report, "set a host (release"), [severity], "{report}");
+    }
+}

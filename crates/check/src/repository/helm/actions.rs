@@ -1,0 +1,76 @@
+//! Splits a Go template into its actions.
+
+use std::ops::Range;
+
+/// A part of an action. Parentheses, pipes and commas are left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Token<'a> {
+    /// A keyword, a function, a variable, a field, a number or an assignment operator.
+    Word(&'a str),
+    /// A literal without its quotation marks.
+    Text(&'a str),
+}
+
+impl<'a> Token<'a> {
+    pub fn word(&self) -> Option<&'a str> {
+        if let Token::Word(word) = self { Some(word) } else { None }
+    }
+
+    pub fn text(&self) -> Option<&'a str> {
+        if let Token::Text(text) = self { Some(text) } else { None }
+    }
+}
+
+/// Returns the bytes and the tokens of each action, up to the first one that is malformed.
+pub(super) fn scan(template: &str) -> Vec<(Range<usize>, Vec<Token<'_>>)> {
+    let mut actions = Vec::new();
+    let mut rest = template;
+    while let Some(opening) = rest.find("{{") {
+        let start = template.len() - rest.len() + opening;
+        let Some((tokens, after)) = read_action(&rest[opening + 2..]) else { break };
+        rest = after;
+        actions.push((start..template.len() - rest.len(), tokens));
+    }
+    actions
+}
+
+/// Returns the tokens before the closing braces, and the text after them.
+fn read_action(mut rest: &str) -> Option<(Vec<Token<'_>>, &str)> {
+    let is_separator = |c: char| c.is_whitespace() || "()|,-".contains(c);
+    let mut tokens = Vec::new();
+    loop {
+        rest = rest.trim_start_matches(is_separator);
+        if let Some(after) = rest.strip_prefix("}}") {
+            return Some((tokens, after));
+        }
+        if let Some(comment) = rest.strip_prefix("/*") {
+            rest = comment.split_once("*/")?.1;
+            continue;
+        }
+        let length = match rest.chars().next()? {
+            quote @ ('"' | '`' | '\'') => {
+                let (text, after) = read_literal(&rest[1..], quote)?;
+                tokens.push(Token::Text(text));
+                rest = after;
+                continue;
+            }
+            ':' if rest.starts_with(":=") => 2,
+            ':' | '=' | '}' => 1,
+            _ => rest.find(|c| is_separator(c) || ":=}".contains(c))?,
+        };
+        let (word, after) = rest.split_at(length);
+        tokens.push(Token::Word(word));
+        rest = after;
+    }
+}
+
+/// Splits a text at the quotation mark that ends a literal.
+fn read_literal(text: &str, quote: char) -> Option<(&str, &str)> {
+    let mut is_escaped = false;
+    let (end, _) = text.char_indices().find(|(_, c)| {
+        let is_end = *c == quote && !is_escaped;
+        is_escaped = *c == '\\' && quote != '`' && !is_escaped;
+        is_end
+    })?;
+    Some((&text[..end], &text[end + 1..]))
+}
