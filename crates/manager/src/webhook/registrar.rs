@@ -57,6 +57,19 @@ struct State {
     registered_quotas: Option<Vec<Value>>,
     /// Since when another replica's webhooks for custom quotas have differed.
     peer_differs_since: Option<Instant>,
+    /// The inputs of the last comparison, if it found nothing to do.
+    settled: Option<Inputs>,
+}
+
+/// Everything that a comparison of the configurations depends on. They are large, so a resync does not repeat it.
+#[derive(PartialEq)]
+struct Inputs {
+    /// The versions of the mutating and the validating configuration.
+    versions: [String; 2],
+    authorities: String,
+    token: String,
+    quotas: Vec<Value>,
+    owners: Option<Value>,
 }
 
 impl State {
@@ -140,8 +153,34 @@ impl Registrar {
         Ok(Some(Value::Array(vec![reference.into()])))
     }
 
+    /// Returns whether the present inputs are those of an earlier comparison. A failed request counts as a change.
+    async fn is_unchanged(&self, earlier: &Inputs, bundle: &Bundle, quotas: &[Value]) -> bool {
+        let present = async {
+            let mutating = self.client.api(&MUTATING).get_metadata("", NAME).await?;
+            let validating = self.client.api(&VALIDATING).get_metadata("", NAME).await?;
+            self.inputs([Some(&mutating), Some(&validating)], bundle, quotas).await
+        };
+        present.await.is_ok_and(|present| present == *earlier)
+    }
+
+    async fn inputs(&self, live: [Option<&Value>; 2], bundle: &Bundle, quotas: &[Value]) -> client::Result<Inputs> {
+        Ok(Inputs {
+            versions: live.map(|live| live.map_or("", |live| live.meta_str("resourceVersion")).to_owned()),
+            authorities: bundle.authorities.clone(),
+            owners: self.owner_references().await?,
+            token: self.admission.token.current(),
+            quotas: quotas.to_vec(),
+        })
+    }
+
     /// Maintains the configurations unless another replica takes precedence. Returns when to reconcile again.
     async fn configure(&self, bundle: &Bundle, user: &str, state: &mut State) -> Result<Duration, client::Error> {
+        if let Some(settled) = &state.settled
+            && self.is_unchanged(settled, bundle, &state.quotas).await
+        {
+            return Ok(RESYNC);
+        }
+        state.settled = None;
         // Read in the opposite order of the writes, so that the variant is never older than the mutating webhooks.
         let mutating = self.client.api(&MUTATING).find("", NAME).await?;
         let validating = self.client.api(&VALIDATING).find("", NAME).await?;
@@ -166,23 +205,17 @@ impl Registrar {
         if let Some(wait) = state.backoff.remaining().filter(|_| !follows_quotas) {
             return Ok(wait);
         }
-        let owners = self.owner_references().await?;
-        let token = self.admission.token.current();
-        let [wanted_mutating, mut wanted_validating] = configurations(
-            &self.config.endpoint,
-            &bundle.authorities,
-            user,
-            &self.admission,
-            &state.quotas,
-            Some(&token),
-        );
+        let inputs = self.inputs([mutating.as_ref(), validating.as_ref()], bundle, &state.quotas).await?;
+        let Inputs { authorities, token, quotas, owners, .. } = &inputs;
+        let [wanted_mutating, mut wanted_validating] =
+            configurations(&self.config.endpoint, authorities, user, &self.admission, quotas, Some(token));
         wanted_validating.1.set_at(&["metadata", "annotations", VARIANT], state.variant.as_str().into());
         if let Some(wait) = state.wait_for_peer(validating.as_ref(), &wanted_validating.1) {
             return Ok(wait);
         }
         let mut is_written = false;
         for ((resource, mut wanted), live) in [(wanted_validating, validating), (wanted_mutating, mutating)] {
-            if let Some(owners) = &owners {
+            if let Some(owners) = owners {
                 wanted.set_at(&OWNERS, owners.clone());
             }
             if !live.as_ref().is_some_and(|live| is_as_wanted(live, &wanted) && live.at(&OWNERS) == owners.as_ref()) {
@@ -190,6 +223,8 @@ impl Registrar {
                 is_written = true;
             }
         }
+        // A superseded replica has yet to respond to a challenge.
+        state.settled = (!is_written && !state.precedence.is_superseded()).then_some(inputs);
         if state.precedence.is_superseded() {
             tracing::info!("the replica that registered other webhooks has stopped; restored this replica's webhooks");
         }
