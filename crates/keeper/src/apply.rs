@@ -162,7 +162,8 @@ impl Work<'_> {
     /// Returns the patch that makes the tracking of an object follow its target without an apply, if it is the parent's.
     fn retrack(&self, target: Target<'_>, desired: &Desired, live: Option<&Value>) -> Option<Operations> {
         let key = target.item.identity.object();
-        let family_protects = self.keeper.shared.index.lock().family_protects(&key, target.manager, self.parent.family);
+        let family_protects =
+            self.keeper.shared.index.lock().family_protects(&key, live?, target.manager, self.parent.family);
         let mut operations = plan::skip(live, target, desired.policy, family_protects)?;
         if desired.policy.deletion == Deletion::Remove && !self.is_referenced(desired, live) {
             operations.extend(tracking::remove_owner_reference(live?, self.parent));

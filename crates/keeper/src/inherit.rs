@@ -12,7 +12,7 @@ use crate::keeper::Desired;
 use crate::names::{CREATED_BY, Family, MANAGED_BY, PROTECTED_BY};
 use crate::plan::{Rivals, Target};
 use crate::policy::Creation;
-use crate::prune::{GENERATED, holds_values};
+use crate::prune::{GENERATED, holds_values, is_generated};
 use crate::removal::Content;
 use crate::run::Work;
 use crate::tracking::{self, Others};
@@ -72,8 +72,11 @@ impl Work<'_> {
         }
         let leaving = index.leaving_creators(&key).filter(|_| rivals.handed_over);
         let may_adopt = desired.policy.creation == Creation::Merge;
-        let former =
-            managed::other_replications(live, manager).filter(|it| may_adopt && !index.is_claimed_by(&key, it));
+        // A parent that has only adopted generated values would otherwise hold or withdraw them.
+        let has_left = |other: &str| {
+            !index.is_claimed_by(&key, other) || is_generated(&key, live) && index.is_withdrawing(&key, other)
+        };
+        let former = managed::other_replications(live, manager).filter(|other| may_adopt && has_left(other));
         leaving.chain(former).filter(is_eligible).find_map(|it| managed::position(live, it)).map(Inheritance::Entry)
     }
 

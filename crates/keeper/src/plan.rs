@@ -253,6 +253,13 @@ pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, shar
     }
 }
 
+/// Returns the patch for an object that is not the parent's. It only ends the protection that [`skip`] has given to an
+/// earlier orphan of the same field manager.
+pub(crate) fn leave(live: &Value, target: Target<'_>, sharing: Sharing) -> Operations {
+    let unprotected = Policy { protect: false, ..Policy::default() };
+    skip(Some(live), target, unprotected, sharing.family_protects).unwrap_or_default()
+}
+
 /// Returns whether the fields of a parent that leaves an object stay, because data depends on them.
 pub(crate) fn leaves_fields(
     live: &Value,

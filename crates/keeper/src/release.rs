@@ -27,7 +27,7 @@ use crate::removal::{
 use crate::run::{Done, Work, manager};
 use crate::seen::Seen;
 use crate::surroundings::Survey;
-use crate::tracking::{self, MANAGED_BY, Operations};
+use crate::tracking::{self, MANAGED_BY, Operations, PROTECTED_BY};
 use crate::turns::in_turns;
 use crate::{managed, secrets};
 
@@ -174,7 +174,8 @@ impl Work<'_> {
             return Ok(None);
         }
         // The field manager alone proves nothing: an earlier parent of the same name may have orphaned the object.
-        let is_proven = |live: &Value| !self.needs_proof || item.state.created || live.label(MANAGED_BY).is_some();
+        let is_tracked = |live: &Value| [MANAGED_BY, PROTECTED_BY].iter().any(|key| live.label(key).is_some());
+        let is_proven = |live: &Value| !self.needs_proof || item.state.created || is_tracked(live);
         let live = match self.cluster.get(id).await {
             Err(error) if error.is_forbidden() && self.is_unwritten(item, manager).await => None,
             read => read?.filter(is_proven),
@@ -202,8 +203,8 @@ impl Work<'_> {
         if heirs == Heirs::Waiting {
             shared.drifted.notify_one();
         }
-        let sharing =
-            Sharing { heirs, rivals, family_protects: index.family_protects(&key, manager, self.parent.family) };
+        let family_protects = index.family_protects(&key, &live, manager, self.parent.family);
+        let sharing = Sharing { heirs, rivals, family_protects };
         let mut facts = plan::facts(&live, target, sharing, known);
         let is_last_owner = facts.ownership == Ownership::Created && heirs == Heirs::None;
         facts.is_kept |= is_data && is_last_owner && index.is_orphaned_by_other(&key, &live, manager);
@@ -302,8 +303,16 @@ impl Work<'_> {
         if verdict.is_deletion() && facts.content != Content::Data && facts.standing == Standing::Own {
             *writes += self.link_used_secrets(item, live, &prune.guard.rules).await?;
         }
+        let target = Target { item, manager, parent: self.parent };
         match verdict {
-            Verdict::Leave => Ok(None),
+            Verdict::Leave => {
+                let operations = plan::leave(live, target, observed.sharing);
+                if !operations.is_empty() {
+                    *writes += 1;
+                    self.patch_tracking(id, operations).await?;
+                }
+                Ok(None)
+            }
             Verdict::Hold(reason) => {
                 shared.index.lock().hold(&id.object(), Seen::of(live), last_report);
                 shared.drifted.notify_one();
@@ -338,7 +347,6 @@ impl Work<'_> {
                 Ok(Some(Unfinished::Waiting { message, delay: SOON, declarers }))
             }
             Verdict::Orphan | Verdict::HandOver | Verdict::Withdraw => {
-                let target = Target { item, manager, parent: self.parent };
                 self.let_stay(verdict, target, &observed, writes).await?;
                 let reason = match promise::promiser(item) {
                     Some(promiser) => Some(format!("{promiser} had declared it with the policy Orphan")),

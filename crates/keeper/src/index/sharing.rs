@@ -8,7 +8,7 @@ use object::Value;
 use super::{Claim, Index, SKIPPED};
 use crate::identity::ObjectKey;
 use crate::managed;
-use crate::names::is_permit_manager;
+use crate::names::{Family, is_permit_manager};
 use crate::plan::{Heirs, Rivals};
 
 /// How long a release waits for a parent that declares the object and has not applied it yet.
@@ -25,15 +25,27 @@ impl Index {
         Rivals { created, handed_over }
     }
 
-    /// Returns whether a claim of the family other than that of `manager` protects the object.
-    pub fn family_protects(&self, key: &ObjectKey, manager: &str, family: crate::names::Family) -> bool {
+    /// Returns whether a claim of the family other than that of `manager` protects `live`.
+    pub fn family_protects(&self, key: &ObjectKey, live: &Value, manager: &str, family: Family) -> bool {
+        self.protecting(key, live).any(|claim| *claim.manager != *manager && claim.protects == Some(family))
+    }
+
+    /// Returns the claims whose protection is in effect. A parent that has never written the object protects nothing.
+    fn protecting<'a>(&'a self, key: &ObjectKey, live: &'a Value) -> impl Iterator<Item = &'a Claim> {
         self.claims(key)
-            .any(|claim| *claim.manager != *manager && claim.leaving.is_none() && claim.protects == Some(family))
+            .filter(|claim| claim.protects.is_some() && claim.leaving.is_none())
+            .filter(|claim| claim.created || managed::applied(live, &claim.manager).is_some())
     }
 
     /// Returns whether `manager` is releasing the object.
     pub fn is_leaving(&self, key: &ObjectKey, manager: &str) -> bool {
         self.claims(key).any(|claim| *claim.manager == *manager && claim.leaving.is_some())
+    }
+
+    /// Returns whether `manager` has adopted the object, and is releasing it with the policy `Remove`.
+    pub fn is_withdrawing(&self, key: &ObjectKey, manager: &str) -> bool {
+        self.claims(key)
+            .any(|claim| *claim.manager == *manager && claim.leaving.is_some() && !claim.created && !claim.orphans)
     }
 
     /// Returns the field managers that have created an object and are releasing it with the policy `Remove`.
@@ -173,11 +185,8 @@ impl Index {
     /// Returns a parent that protects `live` and is more privileged than `parent`.
     pub fn privileged_protector(&self, key: &ObjectKey, live: &Value, parent: &str) -> Option<Arc<str>> {
         self.restricted.get(parent)?;
-        self.claims(key)
-            .filter(|claim| claim.protects.is_some() && claim.leaving.is_none())
-            .filter(|claim| !self.restricted.contains(&claim.parent))
-            .find(|claim| claim.created || managed::applied(live, &claim.manager).is_some())
-            .map(|claim| claim.parent.clone())
+        let mut parents = self.protecting(key, live).map(|claim| &claim.parent);
+        parents.find(|protector| !self.restricted.contains(*protector)).cloned()
     }
 
     /// Returns whether another item of `parent`, or an equally privileged replication, created `live`.
