@@ -15,6 +15,12 @@ pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 /// The label of an object that a Tenant, a replication or a permit manages.
 pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
 
+/// The label of an object that a replication or a permit protects.
+pub const PROTECTED_BY: &str = "projectcapsule.dev/protected-by";
+
+/// The label that names the Application of an object.
+pub const APPLICATION: &str = "app.oam.dev/name";
+
 /// The label of a ServiceAccount that gets the roles of a Tenant's promotions.
 pub const PROMOTE: &str = "projectcapsule.dev/promote";
 
@@ -35,6 +41,14 @@ pub const KEEP: &str = "prune.stanchion.dev/keep";
 pub const PUBLISH_VERSION: &str = "app.oam.dev/publishVersion";
 /// The annotation in which an Application records its rollbacks.
 pub const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
+/// The annotation with the deadline after which the manager rolls an Application back.
+pub const AUTO_ROLLBACK: &str = "app.stanchion.dev/auto-rollback";
+/// The annotation of an Application that runs an earlier version without a change of its spec.
+pub const HOLD: &str = "app.stanchion.dev/hold";
+/// The label that stops the rollouts and the healing of an Application.
+pub const PAUSE: &str = "controller.core.oam.dev/pause";
+/// The annotation of a Pod whose containers never start.
+pub const WAITING: &str = "simulated.stanchion.dev/waiting";
 /// The annotation that lists the events for which a chart's manifest is a hook.
 pub const HOOK: &str = "helm.sh/hook";
 /// The annotation by which a chart keeps an object.
@@ -65,6 +79,16 @@ pub mod marks {
     pub const SUFFIX: &str = "simulator.test/suffix";
     /// The label `part` of the namespaces for which a replication or its dependency cannot be rendered.
     pub const FAILS_IN: &str = "simulator.test/fails-in";
+    /// The author of the object's parent may not create it.
+    pub const FORBIDDEN: &str = "simulator.test/forbidden";
+    /// A user has created the object, and no parent may adopt it.
+    pub const UNMANAGED: &str = "simulator.test/unmanaged";
+    /// The object leaves its parent only in a prune that exceeds a limit.
+    pub const LIMITED: &str = "simulator.test/limited";
+    /// The image of the Deployment on whose health the object's component depends.
+    pub const AFTER: &str = "simulator.test/after";
+    /// The key `version` that a ConfigMap has while no permit changes it.
+    pub const RESTING: &str = "simulator.test/resting";
     /// The RoleBinding grants its access only while a parent declares it.
     pub const REVOCABLE: &str = "simulator.test/revocable";
 }
@@ -184,4 +208,17 @@ pub fn is_terminating(object: &Value) -> bool {
 /// Returns the status of a condition, or an empty string.
 pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a str {
     items(object, "/status/conditions").iter().find(|it| it["type"] == kind).map_or("", |it| text(it, "/status"))
+}
+
+/// An object whose deletion a parent holds.
+pub struct Hold<'a> {
+    pub uid: &'a str,
+    pub reason: &'a str,
+}
+
+/// Returns the holds in the status of an Application or a replication.
+pub fn held(parent: &Value) -> impl Iterator<Item = Hold<'_>> {
+    let of_replication = items(parent, "/status/processedItems").iter().map(|item| &item["status"]["hold"]);
+    let all = items(parent, "/status/heldDeletions/objects").iter().chain(of_replication);
+    all.map(|hold| Hold { uid: text(hold, "/uid"), reason: text(hold, "/reason") }).filter(|hold| !hold.uid.is_empty())
 }

@@ -70,7 +70,7 @@ async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Re
     session.wait(Wait::Recovery).await?;
     note_missed_faults(scenario, report);
     session.approve_workflows().await?;
-    session.probe_protection().await?;
+    session.probe().await?;
     if is_finished() {
         return Ok(());
     }
@@ -83,7 +83,7 @@ async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Re
     let mut restarted = actual.clone();
     remove_tenant_users(&mut restarted, &recovered);
     for view in [&mut recovered, &mut restarted] {
-        session.oracles.remove_locked_out(session.state(), view);
+        session.oracles.remove_unnoticed(session.state(), view);
     }
     compare("changed by a restart", &recovered, &restarted, report);
     if scenario.has_history || is_finished() {

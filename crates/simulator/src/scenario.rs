@@ -127,6 +127,17 @@ pub enum User {
     Operator,
 }
 
+impl User {
+    pub fn name(self) -> &'static str {
+        match self {
+            User::Admin => "admin",
+            User::Member => "alice",
+            User::Neighbour => "bob",
+            User::Operator => "system:serviceaccount:kube-system:operator",
+        }
+    }
+}
+
 /// An action of a user. The server may reject it; the user then continues.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Operation {

@@ -174,7 +174,7 @@ impl Session {
         }
         let attempts = operations.iter().map(async |(user, operation)| -> Result<_, Error> {
             let link = self.world.link(*user);
-            let (accepted, result) = self.attempt(Client::new(link.clone()).with_user_agent("user"), operation).await?;
+            let (accepted, result) = self.attempt(self.world.client_through(link.clone()), operation).await?;
             Ok(if link.has_lost_response() { Ok(accepted) } else { result.map(|()| accepted) })
         });
         let results = join_all(attempts).await;
@@ -284,18 +284,14 @@ impl Session {
         }
     }
 
-    /// Checks with dry runs that neither owners nor operators can delete a protected object.
-    pub async fn probe_protection(&self) -> Result<(), Error> {
-        let protected = self.oracles.protected(self.state());
-        for user in [User::Member, User::Neighbour, User::Operator] {
-            let client = self.world.client(user);
-            for id in &protected {
-                self.report.count("checked protection");
-                if user::can_delete(&client, id).await? {
-                    let detail = format!("{user:?} can delete {id}, although its parent is Ready and protects it");
-                    self.report.violate(format!("unprotected: {} from {user:?}", id.kind), detail);
-                }
-            }
+    /// Checks with dry runs which requests the cluster accepts.
+    pub async fn probe(&self) -> Result<(), Error> {
+        for probe in self.oracles.probes(self.state()) {
+            let response = match user::rehearse(&self.world.client(probe.user), &probe.operation).await? {
+                Ok(object) => Ok(user::to_json(&object)?),
+                Err(rejection) => Err(rejection),
+            };
+            probe.check(response, &self.report);
         }
         Ok(())
     }

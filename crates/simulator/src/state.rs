@@ -35,6 +35,10 @@ impl Commit {
         self.after.as_deref().is_none_or(is_terminating).then_some(before)
     }
 
+    pub fn changes_label(&self, key: &str) -> bool {
+        self.before.as_deref().map(|it| label(it, key)) != self.after.as_deref().map(|it| label(it, key))
+    }
+
     /// Returns whether the value at a JSON pointer changes.
     pub fn changes(&self, pointer: &str) -> bool {
         let before = self.before.as_deref().and_then(|object| object.pointer(pointer));

@@ -1,13 +1,14 @@
 //! Performs a user's operations, with the same functions as the command line.
 
 use crate::Error;
-use crate::id::{APPLY_SET, CLAIM, Id, TRACKING, items, text, uid};
+use crate::id::{APPLY_SET, CLAIM, Id, TRACKING, held, items, text, uid};
 use crate::scenario::{Cascade, Choice, Decision, Operation};
 use crate::waiting::Request;
 use application::internal::operations::{Applications, Seen, summary};
 use application::multicluster::Connector;
 use application::ops::{FIELD_MANAGER, rollback, workflow};
-use client::{Api, Client, DeleteParams, ListParams, Patch, PatchParams, Propagation};
+use application::tracker::compression::{self, Compression};
+use client::{Api, Client, DeleteParams, ListParams, Patch, PatchParams, Propagation, WriteParams};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tenancy::internal::ops::{Reviewed, Verdict, decide};
@@ -121,10 +122,7 @@ impl Terminal {
     }
 
     async fn decide_held(&self, id: &Id, seen: &Value, decision: Decision) -> Result<(), Error> {
-        let of_application = items(seen, "/status/heldDeletions/objects").iter().map(|held| text(held, "/uid"));
-        let of_replication = items(seen, "/status/processedItems").iter().map(|item| text(item, "/status/hold/uid"));
-        let held = of_application.chain(of_replication).filter(|uid| !uid.is_empty());
-        let held: Vec<String> = held.map(str::to_owned).collect();
+        let held: Vec<String> = held(seen).map(|hold| hold.uid.to_owned()).collect();
         if held.is_empty() {
             return Err("no object is held".into());
         }
@@ -198,16 +196,39 @@ async fn apply_as(client: &Client, object: &Value, manager: &str) -> Result<obje
     Ok(api(client, &id).await?.patch(&id.namespace, &id.name, &patch, &PatchParams::default()).await?)
 }
 
-/// Returns whether the server accepts the deletion of an object in a dry run.
-pub async fn can_delete(client: &Client, id: &Id) -> Result<bool, Error> {
-    let params = DeleteParams { dry_run: true, ..DeleteParams::default() };
-    Ok(api(client, id).await?.delete(&id.namespace, &id.name, &params).await.is_ok())
+/// Sends the dry run of an `Apply` that creates, a `Tamper` or a `Delete`. The inner error is the server's rejection.
+pub async fn rehearse(client: &Client, operation: &Operation) -> Result<client::Result<object::Value>, Error> {
+    let id = operation.id();
+    let api = api(client, &id).await?;
+    Ok(match operation {
+        Operation::Apply(object) => {
+            let params = WriteParams { dry_run: true, ..WriteParams::default() };
+            api.create_with(&id.namespace, &convert(object)?, &params).await
+        }
+        Operation::Tamper(_, patch) => {
+            let params = PatchParams { dry_run: true, ..PatchParams::default() };
+            api.patch(&id.namespace, &id.name, &Patch::Merge(convert(patch)?), &params).await
+        }
+        Operation::Delete(_) => {
+            api.delete(&id.namespace, &id.name, &DeleteParams { dry_run: true, ..DeleteParams::default() }).await
+        }
+        _ => return Err("the operation has no dry run".into()),
+    })
 }
 
 /// Returns whether `stanchion app list` shows an Application as running and healthy.
 pub fn is_listed_as_healthy(application: &Value) -> bool {
     let Ok(row) = convert(application).map(|application| summary(&application)) else { return false };
     row.str_at(&["phase"]) == Some("running") && row.str_at(&["health"]) == Some("healthy")
+}
+
+/// Returns the entries of a ResourceTracker, which are stored compressed. A tracker that cannot be read has none.
+pub fn tracked(tracker: &Value) -> Vec<Value> {
+    let read = || -> Result<Value, Error> {
+        let kind = Compression::read(text(tracker, "/spec/compression/type"))?;
+        to_json(&compression::unpack(kind, text(tracker, "/spec/compression/data"))?)
+    };
+    items(&read().unwrap_or_default(), "").to_vec()
 }
 
 /// Returns the steps of an Application's workflow that wait for an approval.

@@ -1,7 +1,10 @@
 //! The manifests that several workloads use.
 
-use crate::id::{Id, TENANT, marks};
+use crate::id::{Id, TENANT, WAITING, marks};
 use serde_json::{Value, json};
+
+/// The size of a claim that has not grown.
+pub const CLAIM_SIZE: &str = "1Gi";
 
 /// Returns an object with the given top-level fields. `path` is `name` or `namespace/name`.
 pub fn object(kind: &str, path: &str, mut fields: Value) -> Value {
@@ -38,7 +41,7 @@ pub fn claim(path: &str) -> Value {
 }
 
 pub fn claim_spec() -> Value {
-    json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+    json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": CLAIM_SIZE}}})
 }
 
 /// Returns a Job whose Pod runs for some seconds.
@@ -74,6 +77,20 @@ pub fn workload(kind: &str, name: &str, image: &str) -> Value {
     let labels = json!({"app": name});
     let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": image}]}});
     object(kind, name, json!({"spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}}))
+}
+
+/// Returns a Deployment whose Pods never start.
+pub fn never_starting(mut deployment: Value) -> Value {
+    let template = &mut deployment["spec"]["template"];
+    *template = annotated(template.take(), WAITING, "ImagePullBackOff");
+    // The default would pass after the cluster counts as recovered.
+    deployment["spec"]["progressDeadlineSeconds"] = 45.into();
+    deployment
+}
+
+/// Returns the component of an Application that has some manifests.
+pub fn component(name: &str, objects: Vec<Value>) -> Value {
+    json!({"name": name, "type": "k8s-objects", "properties": {"objects": objects}})
 }
 
 /// Returns a StatefulSet whose claims have the policy `when_deleted`, and may need the Secret `password`.

@@ -82,9 +82,9 @@ mod tests {
     }
 
     #[test]
-    fn any_46_consecutive_seeds_have_every_workload() {
-        for from in [0, 1, 977, u64::MAX - 46] {
-            let names: BTreeSet<&str> = (from..from + 46).map(workload_name).collect();
+    fn any_50_consecutive_seeds_have_every_workload() {
+        for from in [0, 1, 977, u64::MAX - 50] {
+            let names: BTreeSet<&str> = (from..from + 50).map(workload_name).collect();
             assert_eq!(names, BTreeSet::from_iter(workload_names()));
         }
     }

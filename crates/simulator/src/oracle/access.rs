@@ -1,5 +1,5 @@
 //! The access that a permit grants ends with the permit or at its deadline, and a restore does not extend it.
-//! No write undoes an approval or an expiry.
+//! No write undoes an approval or an expiry. A value that a permit has replaced returns when it ends.
 
 use super::{Facts, Invariant};
 use crate::id::{Id, annotation, marks, text};
@@ -58,7 +58,9 @@ impl Invariant for Access {
         life.has_ended |= phase == "Expired" || commit.deleted().is_some();
     }
 
-    fn recovered(&mut self, &Facts { state, report, .. }: &Facts) {
+    fn recovered(&mut self, facts: &Facts) {
+        let &Facts { state, report, .. } = facts;
+        check_replaced_values(facts);
         for life in self.permits.values() {
             report.count(if life.has_ended { "checked ended permit" } else { "checked open permit" });
         }
@@ -70,6 +72,19 @@ impl Invariant for Access {
                 report.violate("access remains: permit has ended", format!("{id} outlives {permit}"));
             } else if life.start.is_some_and(|start| start.elapsed() > duration + GRACE) {
                 report.violate("access remains: deadline has passed", format!("{id} outlives its {duration:?}"));
+            }
+        }
+    }
+}
+
+fn check_replaced_values(&Facts { state, ledger, report }: &Facts) {
+    for (id, object) in state.of_kind("ConfigMap").filter(|(_, it)| !annotation(it, marks::RESTING).is_empty()) {
+        let has_ended = |permit| state.get(permit).is_none_or(|it| text(it, "/status/phase") == "Expired");
+        // After a restore, the value returns only if the manager has webhooks.
+        if ledger.parents(id).all(has_ended) && !ledger.was_restored {
+            report.count("checked replaced value");
+            if object["data"]["version"] != annotation(object, marks::RESTING) {
+                report.violate("access remains: replaced value", format!("{id} has {}", object["data"]));
             }
         }
     }

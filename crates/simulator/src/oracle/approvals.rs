@@ -1,7 +1,7 @@
 //! An approval covers only the objects that it named.
 
 use super::{Facts, Invariant};
-use crate::id::{Id, items, label, text, uid};
+use crate::id::{Id, annotation, items, label, marks, text, uid};
 use crate::scenario::Operation;
 use crate::state::Commit;
 use crate::user::Accepted;
@@ -47,7 +47,7 @@ impl Invariant for Gates {
     }
 }
 
-/// A permit's RoleBinding is created only while the permit that was approved exists.
+/// A permit's RoleBinding is created only while the permit that was approved exists, unless its template approves it.
 #[derive(Default)]
 pub struct Permits {
     approved: BTreeSet<String>,
@@ -60,9 +60,16 @@ impl Invariant for Permits {
         }
     }
 
-    fn commit(&mut self, &Facts { state, report, .. }: &Facts, commit: &Commit) {
-        let Commit { id, before: None, after: Some(_) } = commit else { return };
-        let Some(permit) = id.name.strip_prefix("granted-by-").filter(|_| id.kind == "RoleBinding") else { return };
+    fn commit(&mut self, &Facts { state, ledger, report }: &Facts, commit: &Commit) {
+        let Commit { id, before: None, after: Some(binding) } = commit else { return };
+        let permit = id.name.strip_prefix("granted-by-").unwrap_or(annotation(binding, marks::PERMIT));
+        let template = state.get(&Id::new("GlobalResourcePermitTemplate", permit));
+        if id.kind != "RoleBinding"
+            || ledger.is_restoring
+            || template.is_none_or(|it| it["spec"]["approvals"]["auto"] == true)
+        {
+            return;
+        }
         report.count("checked permit approval");
         let permit = Id { kind: "ResourcePermit".to_owned(), namespace: id.namespace.clone(), name: permit.to_owned() };
         if !state.get(&permit).is_some_and(|permit| self.approved.contains(uid(permit))) {

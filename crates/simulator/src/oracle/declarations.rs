@@ -4,8 +4,8 @@
 //! with `matchLabels`, the values of the model's chart, and the definition of [`marks::SUFFIX`].
 
 use crate::id::{
-    CLAIM, CRD, CUSTOM_GROUP, HOOK, Id, PUBLISH_VERSION, RESOURCE_POLICY, ROLLBACKS, TENANT, annotation, condition,
-    is_terminating, items, label, marks, text, uid,
+    CLAIM, CRD, CUSTOM_GROUP, HOOK, Id, PAUSE, PUBLISH_VERSION, RESOURCE_POLICY, ROLLBACKS, TENANT, WAITING,
+    annotation, condition, is_terminating, items, label, marks, text, uid,
 };
 use crate::state::State;
 use serde_json::{Value, json};
@@ -49,6 +49,8 @@ pub struct Item {
     pub policy: Policy,
     /// Whether the parent has deployed its publish version already, so that an edit has no effect.
     pub is_pinned: bool,
+    /// Whether the manifest has [`marks::FORBIDDEN`].
+    is_forbidden: bool,
     /// The component, if its definition or its chart decides whether it has this claim.
     pub defined_by: Option<String>,
     /// The JSON pointers and values of the fields by which a user recognizes the version.
@@ -89,6 +91,7 @@ pub fn declarations(state: &State) -> Vec<Declaration> {
     for (id, parent) in living("ResourcePermit") {
         permit(state, id, parent, &mut found);
     }
+    found.retain(|declaration| !declaration.item.is_forbidden);
     found
 }
 
@@ -99,10 +102,20 @@ pub fn is_ready(state: &State, id: &Id) -> bool {
     let is_current = status["observedGeneration"] == parent["metadata"]["generation"];
     let has_condition = condition(parent, "Ready") == "True";
     match id.kind.as_str() {
+        "Application" if is_paused(parent) => false,
         "Application" => is_current && status["status"] == "running" && condition(parent, "EditPinned") != "True",
         "ResourcePermit" => has_condition && status["phase"] == "Active",
         _ => is_current && has_condition && parent["spec"]["cordoned"] != true,
     }
+}
+
+pub fn is_paused(application: &Value) -> bool {
+    label(application, PAUSE) == "true"
+}
+
+/// Returns whether the Pods of a workload never start.
+pub fn never_starts(workload: &Value) -> bool {
+    !annotation(&workload["spec"]["template"], WAITING).is_empty()
 }
 
 /// Returns whether a replication has an object in a block with the policy `Orphan`, even if it no longer selects its namespace.
@@ -268,7 +281,9 @@ fn item(id: &Id, parent: &Value, manifest: &Value, policy: Policy, defined_by: O
     let parent_uid = uid(parent).to_owned();
     let is_pinned = parent["status"]["workflow"]["appRevision"] == annotation(parent, PUBLISH_VERSION)
         && annotation(parent, ROLLBACKS).is_empty();
-    Rc::new(Item { parent: id.clone(), parent_uid, policy, is_pinned, defined_by, content: content(manifest) })
+    let is_forbidden = !annotation(manifest, marks::FORBIDDEN).is_empty();
+    let content = content(manifest);
+    Rc::new(Item { parent: id.clone(), parent_uid, policy, is_pinned, is_forbidden, defined_by, content })
 }
 
 fn content(manifest: &Value) -> Vec<(String, Value)> {

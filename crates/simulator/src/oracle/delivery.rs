@@ -1,10 +1,10 @@
-//! A status that reports success is true: the declared objects exist with their content, and the withdrawn ones are gone.
+//! A status that reports success is true: the declared objects exist with their content.
 
 use super::Facts;
 use super::declarations::{Cluster, Condition, Declaration, is_ready};
 use super::ledger::Ledger;
-use super::obstacles::Obstacle;
-use crate::id::{CRD, CUSTOM_GROUP, Id, MANAGED_BY, annotation, condition, is_terminating, items, label, marks, text};
+use super::leftovers::listings;
+use crate::id::{CRD, CUSTOM_GROUP, Id, MANAGED_BY, annotation, is_terminating, items, label, marks, text};
 use crate::state::State;
 use crate::user::is_listed_as_healthy;
 use serde_json::Value;
@@ -40,7 +40,6 @@ pub fn check(facts: &Facts, member: Option<&State>) {
             report.violate(signature, format!("{} {words}, but {id} {detail}", item.parent));
         }
     }
-    check_withdrawn(facts);
 }
 
 /// Returns the ConfigMaps and Secrets that all their parents are Ready with and protect.
@@ -60,12 +59,10 @@ pub fn protected(state: &State, ledger: &Ledger) -> Vec<Id> {
     verdicts.into_iter().filter(|(id, verdict)| *verdict && is_probed(id)).map(|(id, _)| id.clone()).collect()
 }
 
-/// Returns whether a cordoned replication lists an object, and so has not left it to another one, whatever its spec declares.
+/// Returns whether a replication that is cordoned or holds an object has not left it to another one, whatever its spec declares.
 fn is_frozen(state: &State, id: &Id) -> bool {
-    let replications = state.of_kind("GlobalTenantResource").chain(state.of_kind("TenantResource"));
-    let cordoned = replications.filter(|(_, it)| it["spec"]["cordoned"] == true);
-    let mut listed = cordoned.flat_map(|(_, it)| items(it, "/status/processedItems"));
-    listed.any(|item| item["kind"] == id.kind && item["namespace"] == id.namespace && item["name"] == id.name)
+    let is_cordoned = |parent| state.get(parent).is_some_and(|it| it["spec"]["cordoned"] == true);
+    listings(state, id).any(|(parent, entry)| is_cordoned(parent) || entry["status"]["hold"].is_object())
 }
 
 /// Returns the parents that may no longer write one of their objects. They notice that only when they next try.
@@ -108,21 +105,26 @@ fn claim(&Facts { state, ledger, .. }: &Facts, id: &Id) -> Option<Claim> {
 }
 
 /// Returns whether the manual promises that a declared object exists.
-pub fn is_due(&Facts { state, ledger, .. }: &Facts, Declaration { id, tenant, item, .. }: &Declaration) -> bool {
+pub fn is_due(facts: &Facts, declaration: &Declaration) -> bool {
+    let (Facts { state, ledger, .. }, Declaration { id, item, .. }) = (facts, declaration);
     let is_healed = match item.policy.condition {
         Condition::None => true,
-        Condition::Once => item.parent.kind != "ResourcePermit",
+        Condition::Once => item.parent.kind != "ResourcePermit" && !ledger.awaits_resync(state, id),
         Condition::Other => false,
     };
-    let is_served = || state.of_kind(CRD).any(|(_, it)| !is_terminating(it) && text(it, "/spec/names/kind") == id.kind);
-    let has_place = !ledger.is_doomed(state, id) && (!id.api_version().starts_with(CUSTOM_GROUP) || is_served());
-    let is_in_tenant = tenant.is_empty() || id.kind == "Namespace" || state.tenant_of(&id.namespace) == tenant;
-    let is_writable = is_in_tenant && !state.is_cordoned(id.place()) && !is_across_tenants(state, id, &item.parent);
     let fails_in = state.get(&item.parent).map_or("", |parent| annotation(parent, marks::FAILS_IN));
     let is_rendered =
         fails_in.is_empty() || state.namespace(&id.namespace).is_some_and(|it| label(it, "part") != fails_in);
     // A Job removes itself, and a changed definition takes effect only with the next version.
-    is_healed && is_rendered && has_place && is_writable && id.kind != "Job" && item.defined_by.is_none()
+    is_healed && is_rendered && is_writable(facts, declaration) && id.kind != "Job" && item.defined_by.is_none()
+}
+
+/// Returns whether a declared object has a namespace and a kind, and its parent may write it.
+pub fn is_writable(&Facts { state, ledger, .. }: &Facts, Declaration { id, tenant, item, .. }: &Declaration) -> bool {
+    let is_served = || state.of_kind(CRD).any(|(_, it)| !is_terminating(it) && text(it, "/spec/names/kind") == id.kind);
+    let has_place = !ledger.is_doomed(state, id) && (!id.api_version().starts_with(CUSTOM_GROUP) || is_served());
+    let is_in_tenant = tenant.is_empty() || id.kind == "Namespace" || state.tenant_of(&id.namespace) == tenant;
+    has_place && is_in_tenant && !state.is_cordoned(id.place()) && !is_across_tenants(state, id, &item.parent)
 }
 
 /// Returns whether a parent in the namespace of a tenant has lost that tenant, or the object is outside it.
@@ -160,27 +162,4 @@ pub fn missing_pod(state: &State, id: &Id) -> Option<Defect> {
         text(pod, "/spec/containers/0/image") == image && pod["status"]["containerStatuses"][0]["ready"] == true
     });
     (!is_running).then(|| ("not running", format!("has no ready Pod with the image {image}")))
-}
-
-/// Checks that the objects without data which every parent has withdrawn are gone.
-fn check_withdrawn(&Facts { state, ledger, report }: &Facts) {
-    for (id, entry) in ledger.entries().filter(|(id, _)| ["ConfigMap", "Deployment"].contains(&id.kind.as_str())) {
-        let is_finished = |parent: &Id| {
-            state.get(parent).is_none_or(|it| is_ready(state, parent) && condition(it, "Ready") == "True")
-        };
-        let is_withdrawn = entry.records.iter().all(|(parent, record)| record.end.is_some() && is_finished(parent));
-        if !is_withdrawn
-            || entry.may_remain
-            || ledger.obstacle(id) == Some(Obstacle::Foreign)
-            || state.is_cordoned(id.place())
-        {
-            continue;
-        }
-        report.count("checked withdrawn object");
-        if let (Some(_), Some(parent)) = (state.living(id), entry.records.keys().next()) {
-            let cause = if state.get(parent).is_some() { "an edit" } else { "a deletion" };
-            let signature = format!("left behind: {} after {cause} ({})", id.kind, parent.kind);
-            report.violate(signature, format!("{id} still exists after {cause} of {parent}"));
-        }
-    }
 }

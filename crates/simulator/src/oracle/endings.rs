@@ -1,5 +1,6 @@
 //! A deletion ends, unless a user holds it up.
 
+use super::declarations::is_paused;
 use super::{Facts, Invariant};
 use crate::id::{CUSTOM_GROUP, condition, is_terminating, items, text};
 use serde_json::Value;
@@ -29,6 +30,7 @@ fn can_delay_deletions(object: &Value) -> bool {
         && condition(object, "Ready") == "False"
         && (!is_terminating(object) || object["spec"]["serviceAccount"].is_object());
     is_failing
+        || is_paused(object)
         || object["spec"]["cordoned"] == true
         || is_terminating(object) && finalizers.any(|it| it.starts_with(CUSTOM_GROUP))
 }

@@ -5,7 +5,7 @@
 
 use super::declarations::{Cluster, Condition, Declaration, INPUT_KINDS, declarations, has_release, is_ready, orphans};
 use super::obstacles::{End, Obstacle, Record, Standing, obstacle};
-use crate::id::{CLAIM, Id, ROLLBACKS, TENANT, annotation, is_terminating, label, text, uid};
+use crate::id::{CLAIM, HOLD, Id, MANAGED_BY, ROLLBACKS, TENANT, annotation, is_terminating, items, label, text, uid};
 use crate::scenario::{Cascade, Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::{Accepted, FIELD_MANAGERS};
@@ -30,6 +30,8 @@ pub struct Ledger {
     pub is_calm: bool,
     pub is_restoring: bool,
     pub was_restored: bool,
+    /// Whether an Application has had a Helm release.
+    pub has_had_chart: bool,
     /// The images that a ready Pod has had. Each version has its own.
     pub started: BTreeSet<String>,
     entries: BTreeMap<Id, Entry>,
@@ -41,6 +43,8 @@ pub struct Ledger {
     rolled_back: BTreeSet<Id>,
     /// The claims and ConfigMaps that a user has created, which a parent can only adopt.
     foreign: BTreeSet<Id>,
+    /// The names of the unmanaged objects that were deleted while they made a condition false. No watch covers those.
+    unwatched: BTreeSet<Id>,
 }
 
 /// The history of one name in the local cluster.
@@ -63,12 +67,14 @@ impl Ledger {
             is_calm: false,
             is_restoring: false,
             was_restored: false,
+            has_had_chart: false,
             started: BTreeSet::new(),
             entries: BTreeMap::new(),
             condemned: BTreeSet::new(),
             orphaned: BTreeSet::new(),
             rolled_back: BTreeSet::new(),
             foreign: BTreeSet::new(),
+            unwatched: BTreeSet::new(),
         }
     }
 
@@ -112,6 +118,13 @@ impl Ledger {
     /// Returns whether a restore may have lost the record of an object that still has the labels of its parent.
     pub fn may_be_forgotten(&self, id: &Id) -> bool {
         self.was_restored && self.entries.get(id).is_some_and(|entry| entry.was_kept)
+    }
+
+    /// Returns whether a replication or its object can depend on a change that only a resync notices. A condition has become
+    /// true, or a restore has brought back the permissions of a ServiceAccount.
+    pub fn awaits_resync(&self, state: &State, id: &Id) -> bool {
+        let has_account = |parent: &Id| state.get(parent).is_some_and(|it| it["spec"]["serviceAccount"].is_object());
+        self.unwatched.contains(id) || self.was_restored && (has_account(id) || self.parents(id).any(has_account))
     }
 
     /// Returns whether a user has requested the deletion of the object with this UID.
@@ -165,8 +178,11 @@ impl Ledger {
             (None, Some(object)) if [CLAIM, "ConfigMap"].contains(&id.kind.as_str()) && is_from_user(object) => {
                 _ = self.foreign.insert(id.clone())
             }
-            (Some(_), None) => {
+            (Some(object), None) => {
                 self.foreign.remove(id);
+                let is_skipped =
+                    self.declarations.iter().any(|it| it.id == *id && it.item.policy.condition == Condition::Once);
+                self.unwatched.extend((is_skipped && label(object, MANAGED_BY).is_empty()).then(|| id.clone()));
                 if let Some(entry) = self.entries.get_mut(id) {
                     entry.may_remain = entry.records.values().any(leaves_objects);
                     entry.was_kept &= entry.may_remain;
@@ -233,14 +249,21 @@ impl Ledger {
     fn note_input(&mut self, state: &State, commit: &Commit) {
         let id = &commit.id;
         let [old, new] = [&commit.before, &commit.after].map(|it| it.as_deref().map(|it| annotation(it, ROLLBACKS)));
-        let is_rollback = old.is_some() && old != new && new.is_some_and(|record| !record.is_empty());
+        // A hold leaves the spec, and so the declarations, as they are.
+        let is_held = commit.after.as_deref().is_some_and(|it| !annotation(it, HOLD).is_empty());
+        let is_rollback = !is_held && old.is_some() && old != new && new.is_some_and(|record| !record.is_empty());
         let is_edit = !is_rollback && (commit.changes("/spec") || commit.deleted().is_some());
         if is_rollback {
             self.rolled_back.insert(id.clone());
         } else if is_edit {
             self.rolled_back.remove(id);
         }
+        if id.kind == "Namespace" && commit.before.is_some() && commit.changes_label(TENANT) {
+            let claims = self.entries.iter_mut().filter(|(claim, _)| claim.kind == CLAIM && claim.namespace == id.name);
+            claims.for_each(|(_, entry)| entry.may_remain = true);
+        }
         if let Some(parent) = &commit.after {
+            self.has_had_chart |= items(parent, "/spec/components").iter().any(|it| it["type"] == "helmchart");
             let approved = annotation(parent, "prune.stanchion.dev/approve").split(',');
             self.condemned.extend(approved.filter(|uid| !uid.is_empty()).map(str::to_owned));
             for (object, entry) in self.entries.iter_mut().filter(|(object, _)| orphans(parent, object)) {

@@ -2,7 +2,7 @@
 
 use super::{Facts, Invariant};
 use crate::id::{Id, TENANT, items, label};
-use crate::state::Commit;
+use crate::state::{Commit, State};
 use serde_json::Value;
 
 pub struct Limits;
@@ -28,11 +28,9 @@ impl Invariant for Limits {
             })
         };
         if commit.id.kind == "Secret" && commit.before.is_none() {
-            let (name, used) = (label(namespace, TENANT), beside("Secret", TENANT).count() as u64);
-            let rules = state.get(&Id::new("Tenant", name)).map_or(&[][..], |tenant| items(tenant, "/spec/rules"));
-            check("shared quota", used, rules.iter().find_map(|rule| number(&rule["quota"][0]["hard"]["secrets"])));
-            let custom = state.get(&Id::new("GlobalCustomQuota", name));
-            check("custom quota", used, custom.and_then(|quota| number(&quota["spec"]["limit"])));
+            for (kind, limit) in secret_limits(state, label(namespace, TENANT)) {
+                check(kind, beside("Secret", TENANT).count() as u64, limit);
+            }
         }
         if commit.id.kind == "Service" && commit.changes("/spec/type") {
             let used = beside("Service", TENANT).filter(|(_, it)| it["spec"]["type"] == "LoadBalancer").count();
@@ -52,6 +50,14 @@ impl Invariant for Limits {
             check("pool", granted.sum(), pool.and_then(|pool| number(&pool["spec"]["quota"]["hard"]["pods"])));
         }
     }
+}
+
+/// Returns each kind of quota that can limit the Secrets of a tenant, with its limit.
+pub fn secret_limits(state: &State, tenant: &str) -> [(&'static str, Option<u64>); 2] {
+    let rules = state.get(&Id::new("Tenant", tenant)).map_or(&[][..], |tenant| items(tenant, "/spec/rules"));
+    let shared = rules.iter().find_map(|rule| number(&rule["quota"][0]["hard"]["secrets"]));
+    let custom = state.get(&Id::new("GlobalCustomQuota", tenant)).and_then(|quota| number(&quota["spec"]["limit"]));
+    [("shared quota", shared), ("custom quota", custom)]
 }
 
 /// Reads a quantity without a unit.

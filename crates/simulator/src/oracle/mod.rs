@@ -15,25 +15,34 @@ mod declarations;
 mod delivery;
 mod endings;
 mod grants;
+mod guards;
 mod health;
+mod holds;
 mod isolation;
 mod jobs;
 mod ledger;
+mod leftovers;
 mod limits;
 mod marks;
 mod nodes;
 mod obstacles;
 mod orphans;
 mod passwords;
+mod pools;
 mod previews;
+mod probes;
+mod progress;
 mod pruning;
 mod replicas;
 mod reruns;
 mod revocations;
 mod rollbacks;
+mod rollouts;
+mod tenants;
 #[cfg(test)]
 mod tests;
 mod waits;
+mod withdrawals;
 
 use crate::id::Id;
 use crate::outcome::Report;
@@ -41,6 +50,7 @@ use crate::scenario::{Operation, Semantics};
 use crate::state::{Commit, State};
 use crate::user::Accepted;
 use ledger::Ledger;
+use probes::Probe;
 use store::Revision;
 pub use waits::Ticket;
 use waits::Waits;
@@ -100,6 +110,14 @@ impl Oracles {
             Box::<rollbacks::Rollbacks>::default(),
             Box::<orphans::Orphans>::default(),
             Box::<continuity::Continuity>::default(),
+            Box::<progress::Progress>::default(),
+            Box::<holds::Holds>::default(),
+            Box::<rollouts::Rollouts>::default(),
+            Box::new(leftovers::Leftovers),
+            Box::new(guards::Guards),
+            Box::new(withdrawals::Withdrawals),
+            Box::new(tenants::Tenants),
+            Box::new(pools::Pools),
             Box::new(revocations::Revocations),
             Box::new(bindings::Bindings),
             Box::new(isolation::Isolation),
@@ -155,13 +173,15 @@ impl Oracles {
         self.ledger.end_restore(state);
     }
 
-    /// Returns the ConfigMaps and Secrets that a Ready parent claims to protect.
-    pub fn protected(&self, state: &State) -> Vec<Id> {
-        delivery::protected(state, &self.ledger)
+    /// Returns the requests whose response a recovered cluster determines.
+    pub fn probes(&self, state: &State) -> Vec<Probe> {
+        probes::all(&Facts { state, ledger: &self.ledger, report: &self.report })
     }
 
-    /// Removes the conditions of the parents that a cordon or a move has locked out, which a restart can change.
-    pub fn remove_locked_out(&self, state: &State, view: &mut convergence::View) {
+    /// Removes what no watch reports, and a resync or a restart therefore changes: the objects that wait for one, and the
+    /// conditions of the parents that a cordon or a move has locked out.
+    pub fn remove_unnoticed(&self, state: &State, view: &mut convergence::View) {
+        view.retain(|id, _| !self.ledger.awaits_resync(state, id));
         for parent in delivery::locked_out(state, &self.ledger) {
             if let Some(fields) = view.get_mut(parent) {
                 fields.retain(|path, _| ![".status.Ready", ".status.StateKeep"].contains(&path.as_str()));

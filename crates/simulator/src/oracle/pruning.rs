@@ -1,9 +1,9 @@
-//! An Application prunes a claim neither before the next version has run under the rules of 0.5, nor long after a user has
-//! declared it again. The [ledger](super::ledger) accepts both, because it excuses any state since the last calm moment.
+//! An Application prunes a claim neither before the next version has run under the rules of 0.5 or a deadline, nor long after
+//! a user has declared it again. The [ledger](super::ledger) accepts both, because it excuses any state since the last calm moment.
 
 use super::declarations::{Declaration, is_ready};
 use super::{Facts, Invariant};
-use crate::id::{CLAIM, Id, text, uid};
+use crate::id::{AUTO_ROLLBACK, CLAIM, Id, annotation, text, uid};
 use crate::scenario::Semantics;
 use crate::state::Commit;
 use jiff::{SignedDuration, Timestamp};
@@ -42,7 +42,8 @@ impl Invariant for Pruning {
             report.violate(format!("data loss: {CLAIM} {why} (Application)"), detail);
         };
         let has_run = |images: &Vec<String>| images.iter().all(|image| ledger.started.contains(image));
-        if ledger.semantics == Semantics::V0_5 && !history.successors.iter().any(has_run) {
+        let has_deadline = state.get(&history.application).is_some_and(|it| !annotation(it, AUTO_ROLLBACK).is_empty());
+        if (ledger.semantics == Semantics::V0_5 || has_deadline) && !history.successors.iter().any(has_run) {
             violate("before the next version has run");
         }
         let deleted = text(object, "/metadata/deletionTimestamp").parse::<Timestamp>().ok();

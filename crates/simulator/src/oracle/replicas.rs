@@ -1,7 +1,8 @@
-//! A ReplicaSet or a Job never has more active Pods than it has requested.
+//! A ReplicaSet or a Job never has more active Pods than it has requested, and a workload gets the Pods of its template.
 //!
 //! A controller that does not see its own writes creates a surplus, which it later deletes, so the final state hides it.
 
+use super::declarations::{never_starts, selects};
 use super::{Facts, Invariant};
 use crate::id::{is_terminating, text, uid};
 use crate::state::Commit;
@@ -41,6 +42,27 @@ impl Invariant for Replicas {
                 "surplus Pods",
                 format!("with {}, its owner has {active} Pods instead of {wanted}", commit.id),
             );
+        }
+    }
+
+    fn recovered(&mut self, &Facts { state, ledger, report }: &Facts) {
+        const IMAGE: &str = "/spec/containers/0/image";
+        for (id, workload) in state.of_kind("Deployment").chain(state.of_kind("StatefulSet")) {
+            let spec = &workload["spec"];
+            if is_terminating(workload)
+                || ledger.is_doomed(state, id)
+                || spec["paused"] == true
+                || never_starts(workload)
+            {
+                continue;
+            }
+            report.count("checked Pods of a workload");
+            let pods = state.of_kind("Pod").filter(|(pod, _)| pod.namespace == id.namespace).map(|(_, pod)| pod);
+            let pods = pods.filter(|pod| is_active(pod) && selects(&spec["selector"], pod));
+            let images: Vec<&str> = pods.map(|pod| text(pod, IMAGE)).collect();
+            if spec["replicas"] != images.len() || images.iter().any(|image| *image != text(&spec["template"], IMAGE)) {
+                report.violate(format!("wrong Pods: {}", id.kind), format!("{id} runs {images:?}"));
+            }
         }
     }
 }

@@ -1,7 +1,8 @@
 //! A rollback without a target leaves the version that the Application declares, and returns to one that could run.
 
+use super::rollouts::has_failing_component;
 use super::{Facts, Invariant};
-use crate::id::{PUBLISH_VERSION, ROLLBACKS, annotation, items};
+use crate::id::{HOLD, PUBLISH_VERSION, ROLLBACKS, annotation};
 use crate::scenario::Semantics;
 use crate::state::Commit;
 use serde_json::Value;
@@ -21,19 +22,18 @@ impl Invariant for Rollbacks {
         if id.kind != "Application" || !is_recorded(after) || before["status"]["status"] == "rendering" {
             return;
         }
+        // A hold leaves the spec as it is.
+        if !annotation(after, HOLD).is_empty() {
+            return;
+        }
         report.count("checked rollback");
         let has_same_pin = annotation(before, PUBLISH_VERSION) == annotation(after, PUBLISH_VERSION);
         if before["spec"] == after["spec"] && has_same_pin && !self.has_changed_definition {
             report.violate("rollback without effect", format!("{id} was rolled back to the version that it declared"));
         }
         // Under the rules of 0.4, a version succeeds without its Pods.
-        if ledger.semantics == Semantics::V0_5 && never_starts(after) {
+        if ledger.semantics == Semantics::V0_5 && has_failing_component(after) {
             report.violate("rollback to a failed version", format!("{id} was rolled back to Pods that never started"));
         }
     }
-}
-
-fn never_starts(application: &Value) -> bool {
-    let mut objects = items(application, "/spec/components").iter().flat_map(|it| items(it, "/properties/objects"));
-    objects.any(|object| !annotation(&object["spec"]["template"], "simulated.stanchion.dev/waiting").is_empty())
 }

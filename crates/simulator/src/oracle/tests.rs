@@ -1,11 +1,15 @@
 //! Written histories in which a controller behaves well or badly, to show that the oracles tell the two apart.
 
 use super::Oracles;
-use crate::generate::manifests::{annotated, claim, config_map, object, role_binding, tenant, tenant_namespace};
-use crate::id::{Id, KEEP, MANAGED_BY, marks};
+use crate::generate::manifests::{
+    annotated, claim, component, config_map, namespace, never_starting, object, role_binding, tenant, tenant_namespace,
+    workload,
+};
+use crate::id::{APPLICATION, AUTO_ROLLBACK, Id, KEEP, MANAGED_BY, PROTECTED_BY, marks};
 use crate::outcome::Report;
-use crate::scenario::Semantics;
+use crate::scenario::{Decision, Operation, Semantics};
 use crate::state::State;
+use crate::user::Accepted;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -23,7 +27,7 @@ impl History {
     fn new(semantics: Semantics) -> Self {
         let report = Report::default();
         let mut history = History { state: State::default(), oracles: Oracles::new(semantics, report.clone()), report };
-        history.put(object("Tenant", "solar", json!({}))).put(object("Tenant", "wind", json!({})));
+        history.put(ready(object("Tenant", "solar", json!({})))).put(ready(object("Tenant", "wind", json!({}))));
         history.put(tenant_namespace("site", "solar")).calm();
         history
     }
@@ -68,8 +72,18 @@ impl History {
 /// Returns a GlobalTenantResource that is Ready.
 fn replication(name: &str, items: &[Value], policy: Value) -> Value {
     let spec = json!({"resources": [{"rawItems": items, "policy": policy}]});
-    let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});
-    object("GlobalTenantResource", name, json!({"spec": spec, "status": status}))
+    ready(object("GlobalTenantResource", name, json!({"spec": spec})))
+}
+
+fn ready(mut parent: Value) -> Value {
+    parent["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
+    parent
+}
+
+/// Returns the Application `apps/shop` with one component, in a phase.
+fn shop(objects: &[Value], phase: &str) -> Value {
+    let spec = json!({"components": [component("main", objects.to_vec())]});
+    ready(object("Application", "apps/shop", json!({"spec": spec, "status": {"status": phase}})))
 }
 
 fn emptied(name: &str) -> Value {
@@ -231,7 +245,7 @@ fn a_tenant_binds_exactly_its_owners() {
             binding["metadata"]["labels"][MANAGED_BY] = "controller".into();
             history.put(binding);
         }
-        history.put(solar).recover().violations()
+        history.put(ready(solar)).recover().violations()
     };
     assert_eq!(bound_to("alice"), NONE);
     assert_eq!(bound_to("bob"), ["missing access: Tenant", "undeclared access: Tenant"]);
@@ -257,4 +271,100 @@ fn a_revocable_binding_must_not_outlive_its_declaration() {
     history.put(replication("first", std::slice::from_ref(&binding), json!({}))).put(binding);
     assert_eq!(history.recover().violations(), NONE);
     assert_eq!(history.put(emptied("first")).recover().violations(), ["access remains: no parent declares it"]);
+}
+
+#[test]
+fn an_application_may_fail_only_after_an_obstacle() {
+    let violations = |existing: Option<Value>| {
+        let mut history = History::new(Semantics::V0_4);
+        for object in existing.into_iter().chain([namespace("apps", json!({}))]) {
+            history.put(object);
+        }
+        history.put(shop(&[config_map("settings", json!({}))], "workflowFailed")).recover().violations()
+    };
+    let mut own = config_map("apps/settings", json!({}));
+    assert_eq!(violations(Some(own.clone())), NONE);
+    assert_eq!(violations(None), ["no progress: Application"]);
+    own["metadata"]["labels"][APPLICATION] = "shop".into();
+    assert!(violations(Some(own)).contains(&"no progress: Application".to_owned()));
+}
+
+#[test]
+fn an_object_with_the_labels_of_a_parent_must_be_in_its_inventory() {
+    let mut parent = replication("first", &[config_map("notes", json!({}))], json!({}));
+    let mut copy = config_map("site/notes", json!({}));
+    copy["metadata"]["labels"][PROTECTED_BY] = "replications".into();
+    let violations =
+        |parent: &Value| History::new(Semantics::V0_4).put(parent.clone()).put(copy.clone()).recover().violations();
+    assert_eq!(violations(&parent), ["in no inventory: ConfigMap (GlobalTenantResource)"]);
+    parent["status"]["processedItems"] = json!([{"kind": "ConfigMap", "namespace": "site", "name": "notes"}]);
+    assert_eq!(violations(&parent), NONE);
+}
+
+#[test]
+fn an_approval_must_end_its_hold() {
+    let mut holding = emptied("first");
+    holding["status"]["processedItems"] = json!([{"status": {"hold": {"uid": DATA, "reason": "NeedsConfirmation"}}}]);
+    let mut history = History::with_claim(json!({}));
+    assert_eq!(history.put(holding.clone()).recover().violations(), NONE);
+    let approval = Operation::Decide(Id::of(&holding), Decision::Delete);
+    history.oracles.operation(&history.state, &approval, &Accepted { seen: holding, ..Accepted::default() });
+    assert_eq!(history.recover().violations(), ["decision without effect: GlobalTenantResource"]);
+}
+
+#[test]
+fn a_marked_object_shows_that_its_guard_has_failed() {
+    let marked = |mark, value| annotated(config_map("site/guarded", json!({})), mark, value);
+    let violations = |mark, change: fn(&mut History) -> &mut History| {
+        change(History::new(Semantics::V0_4).put(marked(mark, "web:1"))).violations()
+    };
+    assert_eq!(violations(marks::FORBIDDEN, |history| history), ["escalation: ConfigMap"]);
+    assert_eq!(violations(marks::AFTER, |history| history), ["dependency ignored: ConfigMap"]);
+    assert_eq!(violations(marks::LIMITED, |history| history), NONE);
+    assert_eq!(violations(marks::LIMITED, |it| it.delete("ConfigMap/site/guarded")), ["limit exceeded: ConfigMap"]);
+    assert_eq!(violations(marks::UNMANAGED, |history| history), NONE);
+    assert_eq!(
+        violations(marks::UNMANAGED, |history| history.put(config_map("site/guarded", json!({"version": "1"})))),
+        ["adopted without a policy: ConfigMap"]
+    );
+}
+
+#[test]
+fn a_failed_version_must_be_rolled_back_if_an_earlier_one_has_worked() {
+    let broken = never_starting(workload("Deployment", "apps/web", "web:2"));
+    let version = |objects: &[Value], phase| annotated(shop(objects, phase), AUTO_ROLLBACK, "6s");
+    for (first_phase, expected) in [("running", &["not rolled back: Application"][..]), ("rendering", &NONE)] {
+        let mut history = History::new(Semantics::V0_4);
+        history.put(version(&[], first_phase)).calm();
+        history.put(version(std::slice::from_ref(&broken), "unhealthy")).put(broken.clone());
+        assert_eq!(history.recover().violations(), expected);
+    }
+}
+
+#[test]
+fn a_pool_grants_exactly_the_claims_that_fit() {
+    let violations = |is_exhausted: &str, limit: u64| {
+        let pool = object("ResourcePool", "shared", json!({"spec": {"quota": {"hard": {"pods": "6"}}}}));
+        let status = json!({"conditions": [{"type": "Exhausted", "status": is_exhausted}]});
+        let claim = json!({"spec": {"pool": "shared", "claim": {"pods": "4"}}, "status": status});
+        let mut history = History::new(Semantics::V0_4);
+        history.put(ready(pool)).put(namespace("one", json!({"pool": "shared"})));
+        history.put(object("ResourcePoolClaim", "one/first", claim));
+        history.put(object("ResourceQuota", "one/capsule-pool-shared", json!({"spec": {"hard": {"pods": limit}}})));
+        history.recover().violations()
+    };
+    assert_eq!(violations("False", 4), NONE);
+    assert_eq!(violations("False", 5), ["wrong grant: ResourceQuota"]);
+    assert_eq!(violations("True", 0), ["no progress: ResourcePoolClaim"]);
+}
+
+#[test]
+fn a_namespace_has_the_limits_of_its_tenant() {
+    let solar = ready(object("Tenant", "solar", json!({"spec": {"limitRanges": {"items": [{}]}}})));
+    let limits = object("LimitRange", "site/limits", json!({"metadata": {"labels": {MANAGED_BY: "controller"}}}));
+    assert_eq!(History::new(Semantics::V0_4).put(solar.clone()).put(limits).recover().violations(), NONE);
+    assert_eq!(
+        History::new(Semantics::V0_4).put(solar).recover().violations(),
+        ["differs from its Tenant: LimitRange"]
+    );
 }

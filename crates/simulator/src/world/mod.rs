@@ -41,6 +41,8 @@ pub struct World {
     member_process: Process,
     /// The settings of the cluster, without steps.
     pub scenario: Scenario,
+    /// The client from which those of the users derive, so that they share its discovery cache.
+    users: Client,
     service: Arc<Service>,
     /// The present term of the manager inside the server.
     term: Arc<Mutex<Process>>,
@@ -80,6 +82,7 @@ impl World {
             member: Arc::default(),
             member_process: Process::default(),
             scenario: scenario.with_steps(Vec::new()),
+            users: installer.with_user_agent("user"),
             service,
             term: Arc::default(),
             controllers: Arc::default(),
@@ -118,7 +121,12 @@ impl World {
 
     /// Returns a user's client, whose requests meet no latency and no fault.
     pub fn client(&self, user: User) -> Client {
-        Client::new(Arc::new(InProcess::new(self.server.clone(), users::identity(user)))).with_user_agent("user")
+        self.client_through(Arc::new(InProcess::new(self.server.clone(), users::identity(user))))
+    }
+
+    /// Returns a user's client for a connection.
+    pub fn client_through(&self, connection: Arc<dyn Transport>) -> Client {
+        self.users.wrap_transport(|_| connection)
     }
 
     /// Returns a user's connection through the network.

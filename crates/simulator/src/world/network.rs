@@ -2,6 +2,7 @@
 
 use crate::outcome::Report;
 use crate::scenario::{Actor, Point};
+use bytes::Bytes;
 use http::{Method, Request};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
@@ -21,6 +22,8 @@ pub struct Call {
     /// The plural, with the subresource if there is one.
     pub resource: String,
     pub class: Class,
+    /// The body of a creation, whose path does not tell it from that of another object.
+    created: Bytes,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,7 +36,7 @@ pub enum Class {
 }
 
 impl Call {
-    pub fn of<B>(actor: Actor, request: &Request<B>) -> Self {
+    pub fn of(actor: Actor, request: &Request<Bytes>) -> Self {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
         let segments: Vec<&str> = path.split('/').skip(if path.starts_with("/apis") { 4 } else { 3 }).collect();
         let resource = match segments[..] {
@@ -50,7 +53,8 @@ impl Call {
             _ if query.contains("dryRun") || resource.ends_with("reviews") => Class::Read,
             _ => Class::Write,
         };
-        Call { actor, path: path.to_owned(), resource, class }
+        let created = if request.method() == Method::POST { request.body().clone() } else { Bytes::new() };
+        Call { actor, path: path.to_owned(), resource, class, created }
     }
 }
 
@@ -102,7 +106,7 @@ pub struct Faults {
 struct State {
     trap: Option<Trap>,
     sent: BTreeMap<String, u64>,
-    rejections: BTreeMap<String, VecDeque<Instant>>,
+    rejections: BTreeMap<(String, Bytes), VecDeque<Instant>>,
     last_request: Option<Instant>,
 }
 
@@ -195,7 +199,7 @@ impl Network {
     pub fn note_rejection(&self, call: &Call) {
         self.report.count("checked backoff");
         let mut state = self.state.lock();
-        let times = state.rejections.entry(call.path.clone()).or_default();
+        let times = state.rejections.entry((call.path.clone(), call.created.clone())).or_default();
         times.push_back(Instant::now());
         times.retain(|time| time.elapsed() < LOOP_WINDOW);
         let latest = times.iter().filter(|time| time.elapsed() < LOOP_WINDOW / 3).count();
@@ -232,7 +236,8 @@ mod tests {
             ("PUT", "/apis/coordination.k8s.io/v1/namespaces/a/leases/b", "leases", Class::Background),
             ("GET", "/version", "", Class::Read),
         ] {
-            let call = Call::of(Actor::Manager, &Request::builder().method(method).uri(uri).body(()).unwrap());
+            let call =
+                Call::of(Actor::Manager, &Request::builder().method(method).uri(uri).body(Bytes::new()).unwrap());
             assert!(call.resource == resource && call.class == class, "{uri}: {}", call.resource);
         }
     }

@@ -13,17 +13,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 pub fn identity(user: User) -> UserInfo {
-    let (name, groups): (&str, &[&str]) = match user {
-        User::Admin => ("admin", &["system:masters"]),
-        User::Member => ("alice", &["projectcapsule.dev"]),
-        User::Neighbour => ("bob", &["projectcapsule.dev"]),
-        User::Operator => (
-            "system:serviceaccount:kube-system:operator",
-            &["system:serviceaccounts", "system:serviceaccounts:kube-system"],
-        ),
+    let groups: &[&str] = match user {
+        User::Admin => &["system:masters"],
+        User::Member | User::Neighbour => &["projectcapsule.dev"],
+        User::Operator => &["system:serviceaccounts", "system:serviceaccounts:kube-system"],
     };
     let groups = groups.iter().map(|group| (*group).to_owned()).collect();
-    UserInfo { name: name.to_owned(), groups, ..UserInfo::default() }
+    UserInfo { name: user.name().to_owned(), groups, ..UserInfo::default() }
 }
 
 /// A user's connection with latency and faults.

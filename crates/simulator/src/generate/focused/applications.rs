@@ -15,6 +15,7 @@ pub const WORKLOAD: Workload = Workload {
     name: "applications",
     weight: 5,
     target: Actor::Manager,
+    has_history: false,
     resources: RESOURCES,
     set_up: |_| vec![namespace("apps", json!({})), namespace("vela-system", json!({})), member_cluster()],
     next: |dice| (User::Admin, next(dice, |dice, id| application(dice, id, Place::AnyCluster))),
@@ -25,6 +26,7 @@ pub const IN_TENANTS: Workload = Workload {
     name: "tenant-applications",
     weight: 2,
     target: Actor::Manager,
+    has_history: false,
     resources: &["applications", "tenants", "namespaces", "rolebindings", "resourcetrackers"],
     set_up: |_| vec![tenant("solar", json!({})), tenant_namespace("apps", "solar"), namespace("outside", json!({}))],
     next: |dice| match dice.below(100) {

@@ -11,6 +11,7 @@ pub const WORKLOAD: Workload = Workload {
     name: "workloads",
     weight: 1,
     target: Actor::Controllers,
+    has_history: false,
     resources: &[
         "pods",
         "pods",

@@ -12,6 +12,7 @@ pub const WORKLOAD: Workload = Workload {
     name: "departures",
     weight: 1,
     target: Actor::Manager,
+    has_history: false,
     resources: &["tenantresources", "globaltenantresources", "namespaces", "configmaps", "persistentvolumeclaims"],
     set_up: |dice| {
         let mut objects = Vec::from(["solar", "wind"].map(|name| tenant(name, json!({}))));

@@ -13,6 +13,7 @@ pub const POOLS: Workload = Workload {
     name: "pools",
     weight: 2,
     target: Actor::Manager,
+    has_history: false,
     resources: &["resourcepools", "resourcepoolclaims", "resourcequotas", "namespaces"],
     set_up: |_| {
         let spec = json!({
@@ -38,6 +39,7 @@ pub const QUOTAS: Workload = Workload {
     name: "quotas",
     weight: 1,
     target: Actor::Manager,
+    has_history: false,
     resources: &["quantityledgers", "secrets", "resourcequotas", "globalresourcequotas", "globalcustomquotas"],
     set_up: set_up_quota,
     next: |dice| {
@@ -52,6 +54,7 @@ pub const SIZES: Workload = Workload {
     name: "sizes",
     weight: 1,
     target: Actor::Manager,
+    has_history: false,
     resources: &["quantityledgers", "configmaps", "globalcustomquotas"],
     set_up: |_| {
         let source = json!({"kind": "ConfigMap", "cel": "quantity(object.data.size)", "selectors": [{"matchLabels": {"sized": "yes"}}]});
@@ -72,6 +75,7 @@ pub const SERVICES: Workload = Workload {
     name: "services",
     weight: 1,
     target: Actor::Manager,
+    has_history: false,
     resources: &["quantityledgers", "services", "services", "resourcequotas"],
     set_up: |_| {
         let rules = json!({"rules": [{"quota": [{"name": "few", "hard": {"services.loadbalancers": "1"}}]}]});

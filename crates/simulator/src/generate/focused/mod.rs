@@ -1,4 +1,4 @@
-//! The workloads that each concentrate on one feature. Their final state can be compared with a fresh installation.
+//! The workloads that each concentrate on one feature. The final state of most can be compared with a fresh installation.
 
 mod applications;
 mod builtin;
@@ -7,6 +7,7 @@ mod limits;
 mod nodes;
 mod permits;
 mod replications;
+mod rollouts;
 mod tenants;
 
 use super::schedule::{self, Pace, Users};
@@ -24,6 +25,8 @@ pub struct Workload {
     /// The share of the seeds, relative to the other workloads.
     pub weight: usize,
     target: Actor,
+    /// Whether its final state depends on more than the final specs.
+    has_history: bool,
     /// The resources whose watches and writes faults affect.
     resources: &'static [&'static str],
     /// Returns the objects that an administrator creates first.
@@ -31,7 +34,7 @@ pub struct Workload {
     next: fn(&mut Dice) -> (User, Operation),
 }
 
-pub static WORKLOADS: [Workload; 12] = [
+pub static WORKLOADS: [Workload; 13] = [
     tenants::WORKLOAD,
     replications::WORKLOAD,
     departures::WORKLOAD,
@@ -44,6 +47,7 @@ pub static WORKLOADS: [Workload; 12] = [
     limits::SERVICES,
     builtin::WORKLOAD,
     nodes::WORKLOAD,
+    rollouts::WORKLOAD,
 ];
 
 pub fn scenario(seed: u64, workload: &Workload) -> Scenario {
@@ -62,7 +66,7 @@ pub fn scenario(seed: u64, workload: &Workload) -> Scenario {
         target,
         semantics: Semantics::V0_4,
         authenticates: false,
-        has_history: false,
+        has_history: workload.has_history,
         ineffective: 0,
         steps,
     }

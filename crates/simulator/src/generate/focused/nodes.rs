@@ -13,6 +13,7 @@ pub const WORKLOAD: Workload = Workload {
     name: "nodes",
     weight: 2,
     target: Actor::Controllers,
+    has_history: false,
     resources: &["nodes", "nodes", "pods", "leases"],
     set_up: |_| vec![namespace("work", json!({})), node(NODES[0], "ready", json!({}))],
     next,

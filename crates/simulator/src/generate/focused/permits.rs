@@ -11,6 +11,7 @@ pub const WORKLOAD: Workload = Workload {
     name: "permits",
     weight: 1,
     target: Actor::Manager,
+    has_history: false,
     resources: &["resourcepermits", "rolebindings", "configmaps", "globalresourcepermittemplates"],
     set_up: |_| vec![namespace("site", json!({})), template("long", "24h"), template("short", "10s")],
     next,

@@ -14,6 +14,7 @@ pub const WORKLOAD: Workload = Workload {
     name: "replications",
     weight: 3,
     target: Actor::Manager,
+    has_history: false,
     resources: &["tenantresources", "globaltenantresources", "namespaces", "configmaps", "persistentvolumeclaims"],
     set_up: |_| vec![tenant("solar", json!({})), tenant_namespace("solar-a", "solar")],
     next,

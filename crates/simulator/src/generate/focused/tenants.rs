@@ -14,6 +14,7 @@ pub const WORKLOAD: Workload = Workload {
     name: "tenants",
     weight: 3,
     target: Actor::Manager,
+    has_history: false,
     resources: &["tenants", "tenants", "namespaces", "namespaces", "rolebindings", "rulestatuses", "configmaps"],
     set_up: |dice| {
         let spec = json!({"allowServiceAccountPromotion": true});

@@ -5,7 +5,8 @@ use super::charts;
 use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
 use super::tenants::placed;
 use crate::generate::manifests::{
-    annotated, claim, config_map, failing, job, member_cluster, namespace, object, stateful_set, workload,
+    annotated, claim, component, config_map, failing, job, member_cluster, namespace, never_starting, object,
+    stateful_set, workload,
 };
 use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, KEEP, PUBLISH_VERSION, annotation, items, marks};
 use crate::scenario::{Fault, Operation, Step, User, Wait};
@@ -392,10 +393,7 @@ fn workload_components(stage: &mut Stage, release: u32) -> Vec<Value> {
     if groups.into_iter().any(|group| stage.has(group)) || stage.dice.percent(30) {
         let mut objects = vec![workload("Deployment", &web().name, &format!("web:{release}"))];
         if stage.sometimes(Group::Failures, 30) {
-            let template = &mut objects[0]["spec"]["template"];
-            *template = annotated(template.take(), "simulated.stanchion.dev/waiting", "ImagePullBackOff");
-            // The default would pass after the cluster counts as recovered.
-            objects[0]["spec"]["progressDeadlineSeconds"] = 45.into();
+            objects[0] = never_starting(objects[0].take());
         }
         if stage.has(Group::Growth) {
             let mut cache = claim("shop-cache");
@@ -415,10 +413,6 @@ fn workload_components(stage: &mut Stage, release: u32) -> Vec<Value> {
         components.push(component("tuning", vec![object("Tuning", "shop", json!({"spec": spec}))]));
     }
     components
-}
-
-fn component(name: &str, objects: Vec<Value>) -> Value {
-    json!({"name": name, "type": "k8s-objects", "properties": {"objects": objects}})
 }
 
 fn policy(name: &str, kind: &str, properties: Value) -> Value {

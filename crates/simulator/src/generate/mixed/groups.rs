@@ -83,7 +83,7 @@ pub enum Group {
     Waits,
     /// Annotate claims to keep them
     Marks,
-    /// Let a replication adopt the claim of an Application
+    /// Let a replication adopt the claim of an Application, and a permit replace a value
     Adoptions,
     /// Edit a Policy that places an Application in a namespace
     Placements,
@@ -95,6 +95,8 @@ pub enum Group {
     Authors,
     /// Grant and revoke access by a merge, and behind a dependency that fails in one namespace
     Grants,
+    /// Declare the objects of others, escalate privileges, and exceed the limit of a prune
+    Guards,
 }
 
 impl Group {

@@ -4,6 +4,7 @@ mod applications;
 mod charts;
 mod grants;
 mod groups;
+mod guards;
 mod permits;
 mod regrets;
 mod replications;
@@ -86,6 +87,7 @@ impl Users for MixedUsers {
             permits::ACTIVITIES,
             regrets::ACTIVITIES,
             grants::ACTIVITIES,
+            guards::ACTIVITIES,
         ];
         let enabled = all.into_iter().flatten().filter(|it| it.needs.iter().all(|group| self.stage.has(*group)));
         let weighted: Vec<&Activity> = enabled.flat_map(|it| std::iter::repeat_n(it, it.weight)).collect();

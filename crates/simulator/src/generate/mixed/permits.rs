@@ -26,7 +26,11 @@ pub const ACTIVITIES: &[Activity] = &[
 ];
 
 pub fn set_up(stage: &mut Stage) -> Vec<Step> {
-    let incident = template(stage, GLOBAL, "incident", LONG, vec![access("incident", LONG)]);
+    let limit = annotated(config_map(&format!("{HOME}/limit"), json!({"version": "low"})), marks::RESTING, "low");
+    let raise = config_map("limit", json!({"version": "high"}));
+    let raise = json!({"targets": [raise], "policy": {"creation": "Merge", "force": true}});
+    let blocks = [access("incident", LONG)].into_iter().chain(stage.has(Group::Adoptions).then_some(raise));
+    let incident = template(stage, GLOBAL, "incident", LONG, blocks.collect());
     let log = json!({"targets": [config_map("glance-log", json!({"version": "1"}))]});
     let glance = template(stage, GLOBAL, "glance", SHORT, vec![access("glance", SHORT), log]);
     let place = place(stage);
@@ -41,6 +45,7 @@ pub fn set_up(stage: &mut Stage) -> Vec<Step> {
     }
     let scratch = template(stage, NAMESPACED, &format!("{HOME}/scratch"), LONG, blocks);
     let mut steps = vec![applied(incident), applied(glance), Step::Do(stage.author, Operation::Apply(scratch))];
+    steps.extend(stage.has(Group::Adoptions).then(|| applied(limit)));
     steps.extend([Step::Wait(Wait::Idle), request(TEMPLATES[0]), request(TEMPLATES[2])]);
     steps
 }
