@@ -59,7 +59,7 @@ impl Work<'_> {
     pub async fn apply(&self, mut item: Item, desired: &Desired) -> Done {
         let key = item.identity.object();
         let manager = manager(self.parent, &item);
-        let content = digest(&desired.object, desired.policy);
+        let content = digest(desired);
         item.origin = desired.origin.clone();
         let shared = &self.keeper.shared;
         if !self.dry_run {

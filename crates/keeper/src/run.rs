@@ -17,7 +17,7 @@ use crate::keeper::{Desired, Extent, Journal, Keeper, Outcome, Run};
 use crate::matching::{Matched, match_items};
 use crate::parent::Parent;
 use crate::plan::deletion;
-use crate::policy::{Deletion, Policy};
+use crate::policy::Deletion;
 use crate::prune::{Guard, holds_values};
 use crate::release::Prune;
 use crate::removal::{Cause, is_container};
@@ -325,11 +325,10 @@ pub(crate) fn manager(parent: &Parent, item: &Item) -> CompactString {
     parent.naming.manager(&item.identity.namespace, &item.tenant, item.slot).into()
 }
 
-/// Returns a digest of an object and its policy, which is never 0.
-pub(crate) fn digest(object: &Value, policy: Policy) -> u64 {
+/// Returns a digest of a target, which is never 0. A condition counts too, because it rules out an owner reference.
+pub(crate) fn digest(Desired { object, policy, condition, .. }: &Desired) -> u64 {
     let mut hasher = DefaultHasher::new();
-    json::to_string(object).hash(&mut hasher);
-    policy.hash(&mut hasher);
+    (json::to_string(object), policy, condition.is_some()).hash(&mut hasher);
     hasher.finish().max(1)
 }
 
@@ -380,7 +379,7 @@ async fn prepare(
             continue;
         }
         tracking::strip(&mut desired.object);
-        let content = digest(&desired.object, desired.policy);
+        let content = digest(&desired);
         // A cluster-scoped object that each of many namespaces renders in the same way is one target.
         if !seen.insert((identity.object(), desired.tenant.clone(), desired.origin.clone(), content)) {
             continue;
