@@ -5,7 +5,7 @@ use super::declarations::{is_paused, is_ready, never_starts};
 use super::{Facts, Invariant};
 use crate::id::{APPLICATION, AUTO_ROLLBACK, EDITED, HOLD, Id, annotation, condition, label, text, uid};
 use crate::scenario::Semantics;
-use crate::state::Commit;
+use crate::state::{Commit, State};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -26,13 +26,12 @@ impl Invariant for Rollouts {
             self.paused.remove(id);
             return;
         };
+        let is_frozen = || self.paused.contains(&id.sibling("Application", label(object, APPLICATION)));
         match id.kind.as_str() {
             "ApplicationRevision" => check_record(facts, commit, object),
             "Application" if !is_paused(object) => _ = self.paused.remove(id),
-            "ConfigMap" if commit.changes("/data") && object["data"]["version"] != EDITED => {
-                if self.paused.contains(&id.sibling("Application", label(object, APPLICATION))) {
-                    facts.report.violate("written during a pause: ConfigMap", format!("{id} has changed"));
-                }
+            "ConfigMap" if commit.changes("/data") && object["data"]["version"] != EDITED && is_frozen() => {
+                facts.report.violate("written during a pause: ConfigMap", format!("{id} has changed"));
             }
             _ => {}
         }
@@ -54,7 +53,7 @@ impl Invariant for Rollouts {
             report.count("checked automatic rollback");
             let workloads = ledger.declarations_of(id).filter(|it| it.id.kind == "Deployment");
             let is_down = workloads.filter_map(|it| state.get(&it.id)).any(never_starts);
-            if is_down && self.proven.contains(uid(application)) {
+            if is_down && self.proven.contains(uid(application)) && !is_insisted_on(state, id, application) {
                 report.violate("not rolled back: Application", format!("{id} stays at a version that cannot start"));
             }
             // A fault can delay a good version beyond its deadline.
@@ -70,6 +69,12 @@ impl Invariant for Rollouts {
 pub fn has_failing_component(application: &Value) -> bool {
     let components = application["spec"]["components"].as_array().into_iter().flatten();
     components.filter_map(|it| it["properties"]["objects"].as_array()).flatten().any(never_starts)
+}
+
+/// Returns whether a user has deployed a version again that the manager has rolled back, which it does only once.
+fn is_insisted_on(state: &State, id: &Id, application: &Value) -> bool {
+    let revision = state.get(&id.sibling("ApplicationRevision", text(application, "/status/latestRevision/name")));
+    annotation(application, HOLD).is_empty() && revision.into_iter().flat_map(record).any(|it| it["reverted"] == true)
 }
 
 fn check_record(&Facts { ledger, report, .. }: &Facts, Commit { id, before, .. }: &Commit, revision: &Value) {
