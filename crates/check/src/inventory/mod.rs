@@ -17,6 +17,7 @@ pub(crate) use deployer::{Deployer, Extent, Site, Tool, has_argo_option, has_flu
 pub(crate) use interim::Interim;
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;
+pub(crate) use release::release_name;
 pub(crate) use removal::{Removal, has_keep_policy};
 pub(crate) use request::{Method, Request, Update};
 pub(crate) use retained::Retained;

@@ -5,6 +5,15 @@ use crate::input::type_of;
 use crate::repository::fields::{given, text};
 use object::Value;
 
+/// Returns the name of a HelmRelease's release, before Flux shortens it.
+pub(crate) fn release_name(object: &Value) -> String {
+    match ["releaseName", "targetNamespace"].map(|key| given(object, &["spec", key])) {
+        [Some(name), _] => name.to_owned(),
+        [None, Some(target)] => format!("{target}-{}", object.name()),
+        [None, None] => object.name().to_owned(),
+    }
+}
+
 impl Deployer {
     /// Returns whether Helm applies its objects.
     pub fn is_release(&self) -> bool {
@@ -57,13 +66,8 @@ impl Deployer {
     /// Returns the name, the namespace and the storage namespace of a HelmRelease's release.
     fn release(&self) -> [String; 3] {
         let field = |key| given(&self.object, &["spec", key]);
-        let name = match (field("releaseName"), field("targetNamespace")) {
-            (Some(name), _) => name.to_owned(),
-            (None, Some(target)) => format!("{target}-{}", self.object.name()),
-            (None, None) => self.object.name().to_owned(),
-        };
         let namespace = |key| field(key).unwrap_or(self.object.namespace()).to_owned();
-        [name, namespace("targetNamespace"), namespace("storageNamespace")]
+        [release_name(&self.object), namespace("targetNamespace"), namespace("storageNamespace")]
     }
 
     fn chart_version(&self) -> Option<&Value> {

@@ -1,7 +1,6 @@
 //! Lists every file of a revision, so that a review can account for those that differ.
 
 use super::{Context, cache, helm, paths};
-use crate::input::files;
 use crate::inventory::{FileState, Snapshot};
 use crate::parallel;
 use std::collections::{BTreeSet, HashSet};
@@ -19,10 +18,8 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
             found.insert(path);
             continue;
         }
-        let children = std::fs::read_dir(&path).into_iter().flatten().flatten().map(|entry| entry.path());
-        let is_left_out =
-            |child: &PathBuf| files::name(child) == ".git" || reserved.contains(child) || context.excludes(child);
-        pending.extend(children.filter(|child| !is_left_out(child)));
+        let is_left_out = |child: &PathBuf| reserved.contains(child) || context.excludes(child);
+        pending.extend(paths::children(&path).into_iter().filter(|child| !is_left_out(child)));
     }
     let states = parallel::map(&Vec::from_iter(found), |path| {
         let state = FileState {

@@ -3,7 +3,7 @@
 use super::Directory;
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
-use crate::input::{file, files, foreign, type_of};
+use crate::input::{file, foreign, type_of};
 use crate::inventory::Opaque;
 use crate::repository::fields::{is_true, text};
 use crate::repository::{Build, Context, paths};
@@ -17,10 +17,7 @@ impl Directory {
         let recurses = is_true(&self.source, &["directory", "recurse"]);
         let mut pending = vec![self.path.clone()];
         while let Some(directory) = pending.pop() {
-            let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-            let mut children = Vec::from_iter(entries.map(|entry| entry.path()));
-            children.sort();
-            for path in children.into_iter().filter(|path| files::name(path) != ".git" && !context.excludes(path)) {
+            for path in paths::children(&directory).into_iter().filter(|path| !context.excludes(path)) {
                 if path.is_dir() && !path.is_symlink() && recurses {
                     pending.push(path);
                 } else if path.is_file() && !validated.contains(&*paths::canonical(&path)) && self.applies(&path) {

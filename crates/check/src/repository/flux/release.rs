@@ -4,7 +4,7 @@ use super::{Ignore, git_source, sources_of};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
-use crate::inventory::{Opaque, Packaging};
+use crate::inventory::{Opaque, Packaging, release_name};
 use crate::repository::fields::{given, is_true, list, scalar, text};
 use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
 use crate::repository::references::{References, ValuesSource, reference};
@@ -27,7 +27,7 @@ pub(in crate::repository) fn release(
     let mut reader = Reader { context, references, owner: &owner, build, ignore: None, packaging: None };
     let (chart, values) = reader.chart(spec)?;
     let namespace = given(spec, &["targetNamespace"]).unwrap_or(manifest.value.namespace());
-    let declared = Release::declared(&owner, chart, &name(manifest, spec), namespace);
+    let declared = Release::declared(&owner, chart, &name(manifest), namespace);
     let mut release = Release {
         replaces_defaults: !values.is_empty(),
         values,
@@ -55,12 +55,8 @@ pub(in crate::repository) fn release(
 }
 
 /// Returns the name of the release, which Flux shortens with a digest.
-fn name(manifest: &Manifest, spec: &Value) -> String {
-    let name = match (given(spec, &["releaseName"]), given(spec, &["targetNamespace"])) {
-        (Some(name), _) => name.to_owned(),
-        (None, Some(namespace)) => format!("{namespace}-{}", manifest.name()),
-        (None, None) => manifest.name().to_owned(),
-    };
+fn name(manifest: &Manifest) -> String {
+    let name = release_name(&manifest.value);
     if name.len() > MAX_NAME { format!("{name:.40}-{:.12}", cache::digest(name.as_bytes())) } else { name }
 }
 

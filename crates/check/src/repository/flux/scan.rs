@@ -1,10 +1,10 @@
 //! Lists the resources that Flux builds in a directory without a kustomization.
 
 use super::Ignore;
-use crate::input::files::{self, File};
+use crate::input::files::File;
 use crate::input::{file, foreign, type_of};
-use crate::repository::Context;
 use crate::repository::plan::kustomization_file;
+use crate::repository::{Context, paths};
 use object::Value;
 use std::path::{Path, PathBuf};
 
@@ -25,12 +25,8 @@ pub(in crate::repository) struct Scan {
 
 impl Scan {
     pub fn visit(&mut self, context: &Context<'_>, directory: &Path, ignore: &Ignore) {
-        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-        let mut entries: Vec<_> = entries.map(|it| (it.path(), it.file_type().is_ok_and(|t| t.is_dir()))).collect();
-        entries.sort();
-        for (path, is_directory) in entries.into_iter().filter(|(path, _)| !context.excludes(path)) {
-            match is_directory {
-                true if files::name(&path) == ".git" => {}
+        for path in paths::children(directory).into_iter().filter(|path| !context.excludes(path)) {
+            match path.is_dir() && !path.is_symlink() {
                 true if kustomization_file(&path).is_some_and(|file| !ignore.excludes(&file)) => {
                     self.resources.push(path)
                 }
