@@ -17,6 +17,7 @@ pub(crate) enum Gap {
     OtherRepository,
     OutsidePaths,
     RemoteBase,
+    Bootstrap,
     Generator,
     OtherTool,
     NotBuilt,
@@ -68,6 +69,9 @@ impl Gap {
                 "run `stanchion check` on the whole repository",
             ],
             Gap::RemoteBase => ["remoteBase", "remote base", "of kustomizations", "pass --remote-bases"],
+            Gap::Bootstrap => {
+                ["bootstrap", "path", "that `flux bootstrap` has not committed", "pull the commits of the bootstrap"]
+            }
             Gap::Generator => [
                 "generator",
                 "ApplicationSet",

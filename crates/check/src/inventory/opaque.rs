@@ -45,7 +45,7 @@ impl Opaque {
                 "a Helm release that could not be rendered (`stanchion charts pull --base` fetches missing charts)"
             }
             Opaque::Build => "files that could not be built",
-            Opaque::Omission => "a build that lacks a remote base",
+            Opaque::Omission => "a build that lacks a remote base or the files of Flux's bootstrap",
             Opaque::OtherTool => "the input of a plugin or another tool",
             Opaque::Source => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
@@ -67,7 +67,7 @@ impl From<Gap> for Opaque {
             Gap::ChartNotCached | Gap::ChartSource | Gap::KubernetesVersion => Opaque::Release,
             Gap::UnknownValues | Gap::PartialValues | Gap::UnusedValues => Opaque::Values,
             Gap::OtherRepository | Gap::OutsidePaths | Gap::Nesting => Opaque::Source,
-            Gap::RemoteBase => Opaque::Omission,
+            Gap::RemoteBase | Gap::Bootstrap => Opaque::Omission,
             Gap::Generator => Opaque::Clusters,
             Gap::OtherTool => Opaque::OtherTool,
             Gap::NotBuilt => Opaque::Build,

@@ -33,8 +33,9 @@ pub(crate) mod wildcard;
 mod work_tree;
 
 pub use helm::RemoteChart;
-pub(crate) use helm::lookup::calls;
+pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
+pub(crate) use paths::shared_depth;
 pub use pull::{PullError, PullOptions, Pulled, pull};
 pub(crate) use references::{data, is_filled_by_controller};
 pub use variables::is_variable_name;

@@ -4,6 +4,7 @@
 //! the entries that need the network or a plugin, and links to the files that they name.
 
 use super::fields::{given, list, merge, text};
+use super::flux;
 use super::inflation::Inflation;
 use super::paths::{self, Names};
 use crate::coverage::Gap;
@@ -204,6 +205,10 @@ impl<'a> Planner<'a> {
             return self.remote(text, place);
         }
         let mut path = paths::clean(&directory.join(text));
+        if flux::is_bootstrap_output(&path) && !path.is_file() && kustomization_file(&path).is_none() {
+            let reason = format!("{text} is missing; the build fails until `flux bootstrap` has committed it");
+            return self.omit(Gap::Bootstrap, place, &reason);
+        }
         match path.canonicalize() {
             Ok(base) if base.is_dir() && kustomization_file(&base).is_none() => {
                 return self.fail(place, format!("{text}: the directory has no kustomization.yaml"));

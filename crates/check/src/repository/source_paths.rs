@@ -83,8 +83,19 @@ impl GitSource {
 
     /// Returns the record of a path in a field of `owner` that was not found.
     pub fn missing(&self, path: &str, owner: &Owner, field: &str, severity: Severity) -> SourcePath {
-        let missing = Some(owner.finding(severity.at_most(super::helm::severity_of_missing(path)), field, ""));
+        let missing = Some(owner.finding(severity.at_most(severity_of_missing(path)), field, ""));
         SourcePath { source: self.clone(), path: owner.manifest.unknowns.restore(path), missing }
+    }
+}
+
+/// Returns the highest severity of a missing path, which a variable or Flux's bootstrap may explain.
+pub(super) fn severity_of_missing(path: &str) -> Severity {
+    if crate::unknown::has_placeholder(path) || path.contains('$') {
+        Severity::Note
+    } else if super::flux::is_bootstrap_output(Path::new(path)) {
+        Severity::Warning
+    } else {
+        Severity::Error
     }
 }
 
@@ -138,7 +149,7 @@ pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) -> BT
 
 /// Returns whether a path is a source's root or in a submodule, and an existing path that differs in one similar name.
 fn inspect(top: &Path, written: &str) -> (bool, Option<String>) {
-    let path = paths::clean(Path::new(written.trim_start_matches('/')));
+    let path = paths::within(written);
     let is_external = path.as_os_str().is_empty()
         || super::work_tree::submodules(top).iter().any(|submodule| top.join(&path).starts_with(submodule));
     let similar = path.ancestors().filter(|part| !top.join(part).exists()).last().and_then(|absent| {

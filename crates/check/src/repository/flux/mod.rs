@@ -52,6 +52,12 @@ pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
     text(&manifest.value, &["spec", "sourceRef", "name"]) == OWN_SOURCE
 }
 
+/// Returns whether `flux bootstrap` creates a directory or a file, so that a repository may lack it until then.
+pub(super) fn is_bootstrap_output(path: &Path) -> bool {
+    let is_generated = |name: &str| path.ends_with(Path::new(OWN_SOURCE).join(name));
+    path.ends_with(OWN_SOURCE) || ["gotk-components.yaml", "gotk-sync.yaml"].into_iter().any(is_generated)
+}
+
 /// Returns the source of a Kustomization or a HelmRelease. That of a HelmChart follows it.
 pub(super) fn sources_of<'r>(user: &Manifest, references: &'r References) -> Vec<&'r Manifest> {
     let source_of = |object: &Value| {

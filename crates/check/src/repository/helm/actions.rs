@@ -1,4 +1,6 @@
 //! Splits a Go template into its actions.
+//!
+//! The `template` crate parses only whole templates with known functions, and exposes neither tokens nor positions.
 
 use std::ops::Range;
 
@@ -32,6 +34,21 @@ pub(super) fn scan(template: &str) -> Vec<(Range<usize>, Vec<Token<'_>>)> {
         actions.push((start..template.len() - rest.len(), tokens));
     }
     actions
+}
+
+/// Returns whether a template calls one of some functions. A literal can be a template too, which `tpl` renders.
+pub(crate) fn calls(template: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
+    let mut pending = vec![template];
+    while let Some(text) = pending.pop() {
+        for token in scan(text).into_iter().flat_map(|(_, tokens)| tokens) {
+            match token {
+                Token::Word(word) if is_wanted(word) => return true,
+                Token::Word(_) => {}
+                Token::Text(literal) => pending.push(literal),
+            }
+        }
+    }
+    false
 }
 
 /// Returns the tokens before the closing braces, and the text after them.
@@ -73,4 +90,20 @@ fn read_literal(text: &str, quote: char) -> Option<(&str, &str)> {
         is_end
     })?;
     Some((&text[..end], &text[end + 1..]))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_code_calls_a_function() {
+        for (template, expected) in [
+            (r#"{{- $s:=(lookup "v1" "Secret" "a" "b") }}"#, true),
+            (r#"{{ if eq "}}" (lookup "v1") }}"#, true),
+            (r#"{{ tpl "{{ lookup `v1` }}" . }}"#, true),
+            (r#"{{ tpl "{{ lookup \"v1\" }}" . }}"#, true),
+            (r#"lookup {{/* lookup */}} {{ fail "the lookup failed" }} {{ .Values.lookup }}"#, false),
+        ] {
+            assert_eq!(super::calls(template, |function| function == "lookup"), expected, "{template}");
+        }
+    }
 }

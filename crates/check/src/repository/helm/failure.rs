@@ -1,7 +1,7 @@
 //! Decides whether a failure of `helm template` would also happen in the cluster.
 
 use super::flow::{self, ClusterFact};
-use super::{Release, Values, lookup, remote};
+use super::{Release, Values, remote};
 use crate::coverage::Gap;
 use crate::repository::Context;
 use crate::{field, secrets, unknown};
@@ -17,10 +17,14 @@ pub(super) fn is_syntax_error(cause: &str) -> bool {
         || cause.starts_with("cannot load values.yaml")
 }
 
-/// Returns the facts about the cluster on which a failure may depend. `staged` is `chart` with its dependencies.
-pub(super) fn cluster_facts(context: &Context<'_>, chart: &Path, staged: &Path, cause: &str) -> BTreeSet<ClusterFact> {
+/// Returns the facts about the cluster on which a failure may depend. `templates` has the path and the text of each template.
+pub(super) fn cluster_facts(
+    context: &Context<'_>,
+    templates: &[(String, String)],
+    cause: &str,
+) -> BTreeSet<ClusterFact> {
     if context.sources.reviews || context.sources.semantics >= Semantics::V0_5 {
-        return flow::facts_behind(&lookup::templates(staged), cause);
+        return flow::facts_behind(templates, cause);
     }
     // The exit codes of 0.4 follow from the lines before the failure.
     let expressions = [
@@ -28,7 +32,7 @@ pub(super) fn cluster_facts(context: &Context<'_>, chart: &Path, staged: &Path, 
         (ClusterFact::Apis, ".APIVersions"),
         (ClusterFact::Objects, "lookup "),
     ];
-    expressions.into_iter().filter(|(_, text)| precedes(chart, cause, text)).map(|(fact, _)| fact).collect()
+    expressions.into_iter().filter(|(_, text)| precedes(templates, cause, text)).map(|(fact, _)| fact).collect()
 }
 
 /// Returns the unknown input that may have caused a failure. `chart` is the directory or the archive, and `facts` is the
@@ -100,12 +104,6 @@ fn mask_rejected_values(cause: &str) -> String {
     masked + rest
 }
 
-/// Returns the text of a file in a chart's directory or archive.
-fn template(chart: &Path, name: &str) -> Option<String> {
-    let bytes = if chart.is_dir() { std::fs::read(chart.join(name)).ok() } else { remote::packed_file(chart, name) }?;
-    Some(String::from_utf8_lossy(&bytes).into_owned())
-}
-
 fn has_null_default(chart: &Path) -> bool {
     field::leaves("", &super::read(&chart.join("values.yaml"))).iter().any(|(_, value)| value.is_null())
 }
@@ -127,10 +125,10 @@ fn rejects_known_value(release: &Release, cause: &str) -> bool {
 }
 
 /// Returns whether the lines of a template that lead to a failure contain an expression.
-fn precedes(chart: &Path, cause: &str, expression: &str) -> bool {
+fn precedes(templates: &[(String, String)], cause: &str, expression: &str) -> bool {
     const PRECEDING_LINES: usize = 8;
     flow::positions(cause).any(|(name, line, _)| {
-        let text = template(chart, name).unwrap_or_default();
+        let text = templates.iter().find(|(path, _)| path == name).map_or("", |(_, text)| text);
         text.lines().take(line).skip(line.saturating_sub(PRECEDING_LINES)).any(|line| line.contains(expression))
     })
 }

@@ -1,5 +1,6 @@
 //! Finds the charts that read the cluster with Helm's `lookup` or `.Capabilities`, which `helm template` cannot do.
 
+use super::actions::calls;
 use super::capabilities;
 use super::remote::MAX_UNPACKED;
 use crate::repository::paths;
@@ -19,10 +20,10 @@ pub(super) struct Reads {
 }
 
 impl Reads {
-    /// `chart` is a directory or an archive.
-    pub fn of(chart: &Path) -> Self {
+    /// `templates` is the result of [`templates`].
+    pub fn of(templates: &[(String, String)]) -> Self {
         let mut reads = Reads::default();
-        templates(chart).iter().for_each(|(_, text)| reads.add_template(text));
+        templates.iter().for_each(|(_, text)| reads.add_template(text));
         reads
     }
 
@@ -35,7 +36,7 @@ impl Reads {
     }
 }
 
-/// Returns the path and the text of each template of a chart and of its dependencies.
+/// Returns the path and the text of each template of a chart and of its dependencies. `chart` is a directory or an archive.
 pub(super) fn templates(chart: &Path) -> Vec<(String, String)> {
     let mut found = Vec::new();
     add_chart(chart, "", MAX_DEPTH, &mut found);
@@ -73,11 +74,4 @@ fn add_archive(archive: &[u8], prefix: &str, depth: usize, found: &mut Vec<(Stri
             }
         }
     }
-}
-
-/// Returns whether the text of a template calls one of some functions.
-pub(crate) fn calls(text: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
-    let actions = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
-    let code = actions.filter(|action| !action.trim_start_matches(['-', ' ']).starts_with("/*"));
-    code.flat_map(|action| action.split(|c: char| c.is_whitespace() || "()|=".contains(c))).any(is_wanted)
 }

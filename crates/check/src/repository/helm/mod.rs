@@ -5,11 +5,12 @@ mod capabilities;
 mod failure;
 mod flow;
 mod locate;
-pub(super) mod lookup;
+mod lookup;
 mod remote;
 mod render;
 mod stage;
 
+pub(crate) use actions::calls;
 pub(super) use capabilities::custom_types;
 pub(super) use locate::{locate_piped, mark_output};
 pub use remote::RemoteChart;
@@ -18,6 +19,7 @@ pub(super) use render::{render, render_for_each_version};
 pub(super) use stage::{has_dependencies, indirect_inputs, read};
 
 use super::flux::Ignore;
+use super::source_paths::severity_of_missing;
 use super::{Build, Chart, Context, fields};
 use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
@@ -146,11 +148,6 @@ impl Owner {
     pub fn skip(&self, gap: Gap, below: &str, reason: &str, build: &mut Build) {
         build.gap(gap, self.finding(Severity::Note, below, format!("not rendered: {reason}")));
     }
-}
-
-/// Returns the severity of a missing path, which a variable may explain.
-pub(super) fn severity_of_missing(path: &str) -> Severity {
-    if crate::unknown::has_placeholder(path) || path.contains('$') { Severity::Note } else { Severity::Error }
 }
 
 impl Release {

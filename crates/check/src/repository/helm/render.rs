@@ -14,6 +14,7 @@ use crate::review::loss::is_data;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
 use object::yaml;
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -212,7 +213,8 @@ impl<'a> Rendering<'a> {
         let (root, mut command) = (temporary.path(), Command::new(helm));
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         let staged = self.stage(chart, root)?;
-        let reads = if self.inspects_chart { lookup::Reads::of(&staged) } else { Default::default() };
+        let templates = LazyCell::new(|| lookup::templates(&staged));
+        let reads = if self.inspects_chart { lookup::Reads::of(&templates) } else { Default::default() };
         // Argo CD has no access to the cluster either, but Flux does.
         if release.upgrade_flags.is_some() && reads.calls_lookup {
             self.build.opaque(Opaque::Lookup, Vec::new());
@@ -240,7 +242,7 @@ impl<'a> Rendering<'a> {
             result = context.cache.run(command.arg("--skip-schema-validation"), root);
         }
         if let Err(RunError::Failed(cause)) = &result {
-            self.facts = failure::cluster_facts(context, chart, &staged, cause);
+            self.facts = failure::cluster_facts(context, &templates, cause);
         }
         result.map_err(|error| copies.iter().fold(error, |error, (copy, name)| error.edit(|it| it.replace(copy, name))))
     }
@@ -306,7 +308,7 @@ impl<'a> Rendering<'a> {
             let report = |error: RunError| {
                 let message = format!("the post-renderer failed: {error}");
                 match error {
-                    _ if is_partial => self.unproven_failure(Gap::UnknownValues, &message),
+                    RunError::Failed(_) if is_partial => self.unproven_failure(Gap::UnknownValues, &message),
                     RunError::Failed(_) => self.report(Severity::Error, &message),
                     _ => self.report(Severity::Unreadable, &message),
                 }

@@ -415,3 +415,25 @@ fn an_exclusion_warns_that_its_dot_is_ignored() {
         assert_eq!(output.contains("at every depth"), warns, "{output}");
     }
 }
+
+#[test]
+fn a_post_renderer_has_a_time_limit() {
+    let helm = format!("#!/bin/sh\necho '{}'", settings(""));
+    let repository = Repository::isolated(&[CHART, MAP_TEMPLATE]);
+    for (name, script) in [("helm", helm.as_str()), ("kustomize", "#!/bin/sh\nexec /bin/sleep 600\n")] {
+        // A script that this process has written could still be open in a child of another test.
+        repository.write("script", script);
+        let mut install = repository.command("/usr/bin/install");
+        assert!(install.args(["-D", "script", &format!("bin/{name}")]).status().unwrap().success());
+    }
+    // Unknown values can explain a failure, but not a timeout.
+    for values in ["", "valuesFrom: [{kind: Secret, name: absent}]"] {
+        let spec = format!("spec: {{{LOCAL}, postRenderers: [{{kustomize: {{images: []}}}}], {values}}}");
+        repository.write("release.yaml", &object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "shop", &spec));
+        let arguments = ["check", "--no-build-cache", "--build-timeout", "3", "."];
+        let output = repository.command(PROGRAM).args(arguments).output().unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert!(text.contains("the post-renderer failed: it did not finish in 3 s"), "{text}");
+        assert_eq!(output.status.code(), Some(2), "{text}");
+    }
+}
