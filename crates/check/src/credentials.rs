@@ -1,6 +1,7 @@
 //! Recognizes credentials by their names, in any kind of object.
 
 use crate::input::origin::{Origin, scalar_text};
+use crate::input::type_of;
 use crate::inventory::Entry;
 use crate::repository::fields::{entries, list, nodes, text};
 use crate::secrets::{is_separator, secret_of};
@@ -14,6 +15,11 @@ const ENDINGS: &str =
 /// Returns the strings and the numbers of an object that a report must not show, wherever they came from.
 pub(crate) fn of_output(object: &Value) -> Vec<&Value> {
     let mut found = Vec::new();
+    // A kind such as ExternalSecret or SealedSecret has the template of a Secret, without that kind.
+    if type_of(object).2.ends_with("Secret") {
+        let sections = nodes(object, |_, _| false).flat_map(|(_, part)| entries(part, &["data"]));
+        found.extend(sections.map(|(_, value)| value));
+    }
     let mut pending = vec![(object, false)];
     while let Some((value, is_named)) = pending.pop() {
         let is_item_named = is_credential(text(value, &["name"]));
@@ -116,6 +122,7 @@ mod tests {
             ("{id_rsa: '-----BEGIN RSA PRIVATE KEY-----'}", 1),
             ("[--token, a, --port, b, --api-key=a, c]", 3),
             (r#"['db.password = a', '{"token":1}', "- name: DB_PW\n  value: a", 'https://a?token=b']"#, 4),
+            ("{kind: ExternalSecret, spec: {data: [{remoteRef: a}], target: {template: {data: {dsn: a}}}}}", 1),
             ("{name: external-secrets, image: 'a/external-secrets:v1'}", 0),
             ("{key: a, keycloak: a, automountServiceAccountToken: true, note: a secret plan}", 0),
         ] {

@@ -58,8 +58,8 @@ pub(crate) enum Cause {
     MissingKind,
     /// A catalog's schema has a rule that versions of a CRD often differ in: an enum, a required field or a CEL rule.
     CatalogRule,
-    /// The namespace's Pod Security level does not allow the workload's Pods.
-    PodSecurity,
+    /// Admission does not allow the Pods or the claims that a controller creates from a workload's templates.
+    RejectedTemplate,
     /// Another object lacks what this one refers to.
     Reference,
     /// A reference that a review has found not to resolve, even outside of a cluster.

@@ -142,9 +142,7 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
             with(Severity::Unchecked, None)
         }
         (Severity::Error, _) => match facts.doubt(diagnostic) {
-            Some(doubt @ Doubt::UnknownValues)
-                if !is_current && !(settings.reviews && diagnostic.cause == Cause::RejectedUpdate) =>
-            {
+            Some(doubt @ Doubt::UnknownValues) if !is_current && !settings.reviews => {
                 with(Severity::Note, Some(doubt.reason()))
             }
             doubt => Some(Judgement::of(severity, doubt)),

@@ -221,7 +221,7 @@ fn warning(header: &header::HeaderValue) -> Diagnostic {
     let (field, cause) = match (text.strip_prefix("unknown field "), later_field, text.split_once(": ")) {
         (Some(path), ..) => (path.trim_matches('"'), Cause::UnknownField),
         (_, Some((path, _)), _) => (path.trim_matches('"'), Cause::FieldOfOtherVersion),
-        _ if text.starts_with("would violate PodSecurity") => ("", Cause::PodSecurity),
+        _ if text.starts_with("would violate PodSecurity") => ("", Cause::RejectedTemplate),
         (.., Some((path, _))) if !path.contains(' ') => (path, Cause::Other),
         _ => ("", Cause::Other),
     };

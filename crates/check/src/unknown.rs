@@ -315,7 +315,8 @@ fn collect(value: &Value, path: &mut Vec<String>, name: &str, out: &mut Vec<Fiel
     }
 }
 
-fn contains_placeholder(value: &Value) -> bool {
+/// Returns whether a key or a string at any depth has an unknown part.
+pub(crate) fn contains_placeholder(value: &Value) -> bool {
     match value {
         Value::Object(fields) => fields.iter().any(|(key, field)| has_placeholder(key) || contains_placeholder(field)),
         Value::Array(items) => items.iter().any(contains_placeholder),

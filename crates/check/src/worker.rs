@@ -24,7 +24,7 @@ const CAUSES: [Cause; 15] = [
     Cause::ApiOfOtherVersion,
     Cause::MissingKind,
     Cause::CatalogRule,
-    Cause::PodSecurity,
+    Cause::RejectedTemplate,
     Cause::Reference,
     Cause::Update,
     Cause::Recreated,

@@ -130,6 +130,16 @@ pub(crate) fn is_namespaced(object: &Value) -> Option<bool> {
     resource.map(|resource| resource.namespaced).or(is_crd(object).then_some(false))
 }
 
+/// Returns the path of the spec of a Pod, or of the Pod template of a built-in workload.
+pub(crate) fn pod_spec_path(object: &Value) -> Option<&'static [&'static str]> {
+    match type_of(object) {
+        ("", _, "Pod") => Some(&["spec"]),
+        ("batch", _, "CronJob") => Some(&["spec", "jobTemplate", "spec", "template", "spec"]),
+        ("apps" | "batch", ..) => Some(&["spec", "template", "spec"]),
+        _ => None,
+    }
+}
+
 /// Returns `Kind/namespace/name`, or `Kind/name` for an object without a namespace.
 pub(crate) fn qualified_name(object: &Value) -> String {
     let name = if object.name().is_empty() { object.meta_str("generateName") } else { object.name() };

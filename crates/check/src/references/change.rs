@@ -1,12 +1,15 @@
-//! Decides whether a change breaks a reference: it resolved in the previous revision, and does not in the current one.
+//! Decides whether a change breaks a reference, or adds one whose target it fails to deploy.
 
-use super::fields::{Reference, references};
+use super::fields::{Reference, names_of_binding, references};
 use super::{Name, Objects, Resolution, may_create_in, name};
+use crate::input::Manifest;
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
+use crate::repository::shared_depth;
 use crate::review::is_accepted;
 use crate::settings::Settings;
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::path::Path;
 
 /// The difference from the previous revision.
 #[derive(Clone, Copy)]
@@ -34,6 +37,8 @@ pub(super) struct History<'a> {
     deleted: HashSet<(&'a Site, Name<'a>)>,
     /// The current objects outside of clusters. Any of their roots may be applied to the same cluster.
     unplaced: HashSet<Name<'a>>,
+    /// The previous and the current objects in the files that nothing deploys.
+    leftovers: [Vec<&'a Manifest>; 2],
 }
 
 impl<'a> History<'a> {
@@ -43,11 +48,18 @@ impl<'a> History<'a> {
             let site = change.pairing.site(entry.deployer);
             before.entry(site).or_insert_with(|| Objects::new(site)).add(*entry);
         }
-        let deleted = change.deleted.iter().map(|(site, entry)| (*site, name(entry.manifest))).collect();
+        let mut deleted = HashSet::new();
+        for (site, Entry { manifest, .. }) in change.deleted {
+            deleted.extend(names_of_binding(&manifest.value).chain([name(manifest)]).map(|name| (*site, name)));
+        }
+        let leftovers = [change.old, new].map(|revision| {
+            let unused = revision.entries.iter().filter(|entry| entry.deployer.is_unused());
+            unused.map(|entry| entry.manifest).collect()
+        });
         let unplaced =
             new.entries.iter().filter(|entry| !entry.deployer.site.is_cluster && !entry.deployer.is_unreached());
         let unplaced = unplaced.map(|entry| name(entry.manifest)).collect();
-        History { change, new, settings, before, deleted, unplaced }
+        History { change, new, settings, before, deleted, unplaced, leftovers }
     }
 
     /// Explains how the change breaks a reference of the entry at `position` that does not resolve in `now`. The first
@@ -56,7 +68,8 @@ impl<'a> History<'a> {
         let Reference { kind, name, .. } = *reference;
         let user = self.new.entries.get(position)?;
         let target = reference.target(&user.manifest.value);
-        let before = self.before.get(now.site)?;
+        let nothing = Objects::new(now.site);
+        let before = self.before.get(now.site).unwrap_or(&nothing);
         let exists = now.by_name.contains_key(&target);
         if !exists && !now.site.is_cluster && (!self.settings.reviews || self.unplaced.contains(&target)) {
             return None;
@@ -85,6 +98,19 @@ impl<'a> History<'a> {
         if before.by_name.contains_key(&target) || self.may_be_unknown(target, now.site) {
             return None;
         }
+        let is_added =
+            old_user.is_none_or(|old| old_references.iter().all(|it| it.target(&old.manifest.value) != target));
+        let [old_file, file] = self.leftovers.each_ref().map(|all| definition(all, target, user.manifest));
+        // `flux::check_references` reports a source that nothing deploys.
+        let is_followed = !reference.is_setting() || matches!(kind, "ConfigMap" | "Secret");
+        if let Some(file) = file.filter(|_| is_followed && (is_added || old_file.is_none())) {
+            return Some(format!(
+                "{kind} {name} is in {file}, but nothing deploys that file; list it in a kustomization"
+            ));
+        }
+        if reference.is_setting() {
+            return None;
+        }
         let mut new_references = references(&user.manifest.value, true);
         new_references.retain(|new| new.is_like(reference));
         let old_user = &old_user?.manifest.value;
@@ -110,4 +136,16 @@ impl<'a> History<'a> {
         };
         self.new.deployers.iter().any(|deployer| deployer.site == *site && may_create(deployer))
     }
+}
+
+/// Returns the file among `leftovers` that defines a target and is closest to its user. A kustomization may set the
+/// namespace of a file that has none, or that lies beside the user's.
+fn definition<'m>(leftovers: &[&'m Manifest], [kind, namespace, wanted]: Name, user: &Manifest) -> Option<&'m str> {
+    let is_beside = |other: &Manifest| Path::new(other.file()).parent() == Path::new(user.file()).parent();
+    let defines = |other: &&&Manifest| {
+        let [own_kind, own_namespace, own_name] = name(other);
+        [own_kind, own_name] == [kind, wanted] && (["", namespace].contains(&own_namespace) || is_beside(other))
+    };
+    let files = leftovers.iter().filter(defines).map(|other| other.file());
+    files.max_by_key(|file| shared_depth(Path::new(file), Path::new(user.file())))
 }

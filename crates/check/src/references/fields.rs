@@ -1,12 +1,15 @@
 //! The fields by which an object refers to other objects.
 
 use super::{CLAIM, Name, scoped};
-use crate::input::type_of;
+use crate::field;
+use crate::input::{pod_spec_path, type_of};
 use crate::repository::fields::{entries, given, is_true, list, scalar, text};
 use crate::unknown::has_placeholder;
 use object::Value;
 
 const SUB_PATH: &str = "subPath";
+/// The kind under which a deployer refers to the bindings that have its ServiceAccount as a subject.
+const BINDING: &str = "a binding of ServiceAccount";
 
 /// A field that names another object, and possibly a key or a port of it.
 pub(super) struct Reference<'a> {
@@ -14,12 +17,23 @@ pub(super) struct Reference<'a> {
     pub kind: &'a str,
     pub name: &'a str,
     pub part: Option<String>,
+    /// The target's namespace, if the user is a deployer or a source. Other objects refer only within their own.
+    namespace: Option<&'a str>,
 }
 
 impl<'a> Reference<'a> {
+    fn new(field: String, kind: &'a str, name: &'a str, part: Option<String>) -> Self {
+        Reference { field, kind, name, part, namespace: None }
+    }
+
+    /// Returns whether it is a setting of Flux or Argo CD. Their builds report a target that no file defines.
+    pub fn is_setting(&self) -> bool {
+        self.namespace.is_some()
+    }
+
     /// Returns the object that it names in `user`.
     pub fn target(&self, user: &'a Value) -> Name<'a> {
-        scoped([self.kind, user.namespace(), self.name])
+        scoped([self.kind, self.namespace.unwrap_or(user.namespace()), self.name])
     }
 
     /// Returns whether another field names the object, and this one only a key of it.
@@ -39,25 +53,85 @@ pub(super) fn references(object: &Value, reviews: bool) -> Vec<Reference<'_>> {
     let mut found = Vec::new();
     match type_of(object) {
         ("", _, "Pod") | ("apps" | "batch" | "networking.k8s.io" | "gateway.networking.k8s.io" | "autoscaling", ..) => {
-            object.get("spec").into_iter().for_each(|spec| collect(spec, &mut vec![Step::Key("spec")], &mut found));
+            object.get("spec").into_iter().for_each(|spec| collect(spec, &mut found));
         }
         _ => {}
     }
     if reviews {
         found.extend(names(object));
         found.extend(sub_paths(object));
+        found.extend(settings(object));
     }
     found
 }
 
+/// An object that a controller reads.
+pub(crate) struct Input<'a> {
+    field: String,
+    /// The name is empty if a selector takes its place.
+    pub target: Name<'a>,
+    is_optional: bool,
+}
+
+/// Returns the inputs that `value` names at any depth. It is at `field` in an object of `namespace`.
+pub(crate) fn inputs<'a>(field: &str, value: &'a Value, namespace: &'a str) -> Vec<Input<'a>> {
+    // The references in these fields are those of the deployed objects, and no inputs of their build.
+    const PASSED_ON: &[&str] = &["decryption", "healthChecks", "ignoreDifferences", "target", "values", "valuesObject"];
+    let mut found = Vec::new();
+    walk(field, "", value, &mut |field, key, value| {
+        if PASSED_ON.contains(&key) {
+            return false;
+        }
+        let implied =
+            ["ConfigMap", "Secret"].into_iter().find(|kind| key.to_lowercase().contains(&kind.to_lowercase()));
+        if let Some(kind) = given(value, &["kind"]).or(implied)
+            && (value.get("name").is_some() || value.get("selector").is_some())
+        {
+            let target = [kind, given(value, &["namespace"]).unwrap_or(namespace), text(value, &["name"])];
+            found.push(Input { field: field.to_owned(), target, is_optional: is_true(value, &["optional"]) });
+        }
+        true
+    });
+    found
+}
+
+/// Returns the references of an object of Flux or Argo CD: its inputs, its project, and its ServiceAccount with the bindings.
+fn settings(object: &Value) -> Vec<Reference<'_>> {
+    let group = type_of(object).0;
+    let Some(spec) = object.get("spec").filter(|_| group.ends_with(".toolkit.fluxcd.io") || group == "argoproj.io")
+    else {
+        return Vec::new();
+    };
+    let namespace = object.namespace();
+    let mut needed = inputs("spec", spec, namespace);
+    needed.extend(spec.get("decryption").into_iter().flat_map(|keys| inputs("spec.decryption", keys, namespace)));
+    for (kind, path) in [
+        ("ServiceAccount", &["spec", "serviceAccountName"][..]),
+        (BINDING, &["spec", "serviceAccountName"]),
+        ("AppProject", &["spec", "project"]),
+        ("AppProject", &["spec", "template", "spec", "project"]),
+    ] {
+        let Some(name) = given(object, path) else { continue };
+        needed.push(Input { field: path.join("."), target: [kind, namespace, name], is_optional: false });
+    }
+    let reference = |Input { field, target: [kind, namespace, name], .. }| Reference {
+        namespace: Some(namespace),
+        ..Reference::new(field, kind, name, None)
+    };
+    needed.into_iter().filter(|input| !input.is_optional).map(reference).collect()
+}
+
+/// Returns the names under which the deployers that act as its subjects refer to a binding.
+pub(super) fn names_of_binding(object: &Value) -> impl Iterator<Item = Name<'_>> {
+    let accounts = list(object, &["subjects"]).iter().filter(|subject| text(subject, &["kind"]) == "ServiceAccount");
+    accounts.map(|account| {
+        [BINDING, given(account, &["namespace"]).unwrap_or(object.namespace()), text(account, &["name"])]
+    })
+}
+
 /// Returns the Pod template or the Pod of an object, as the path and the value of its spec.
 fn pod_spec(object: &Value) -> Option<(String, &Value)> {
-    let path: &[&str] = match type_of(object) {
-        ("", _, "Pod") => &["spec"],
-        ("batch", _, "CronJob") => &["spec", "jobTemplate", "spec", "template", "spec"],
-        ("apps" | "batch", ..) => &["spec", "template", "spec"],
-        _ => return None,
-    };
+    let path = pod_spec_path(object)?;
     Some((path.join("."), object.at(path)?))
 }
 
@@ -104,7 +178,7 @@ fn names(object: &Value) -> Vec<Reference<'_>> {
     }
     named.extend(pull_secrets.into_iter().map(|(field, secret)| ("Secret", field, secret, "name")));
     let references = named.into_iter().filter_map(|(kind, field, parent, key)| {
-        Some(Reference { field: format!("{field}.{key}"), kind, name: given(parent, &[key])?, part: None })
+        Some(Reference::new(format!("{field}.{key}"), kind, given(parent, &[key])?, None))
     });
     references.collect()
 }
@@ -123,12 +197,7 @@ fn sub_paths(object: &Value) -> Vec<Reference<'_>> {
             for (key, source) in ["configMap", "secret"].into_iter().filter_map(|key| Some((key, volume.get(key)?))) {
                 if let Some((kind, name_field, _)) = target(key, source).filter(|(.., keys)| keys.is_empty()) {
                     let name = text(source, &[name_field]);
-                    found.push(Reference {
-                        field: format!("{field}.{SUB_PATH}"),
-                        kind,
-                        name,
-                        part: Some(path.to_owned()),
-                    });
+                    found.push(Reference::new(format!("{field}.{SUB_PATH}"), kind, name, Some(path.to_owned())));
                 }
             }
         }
@@ -158,39 +227,33 @@ pub(super) fn undeclared_probe_ports(object: &Value) -> Vec<(String, &str)> {
     found
 }
 
-#[derive(Clone, Copy)]
-enum Step<'a> {
-    Key(&'a str),
-    Index(usize),
+/// Visits each map in `value` with its field and its closest key. `visit` returns whether to look inside it.
+fn walk<'a>(field: &str, key: &'a str, value: &'a Value, visit: &mut dyn FnMut(&str, &'a str, &'a Value) -> bool) {
+    if value.as_object().is_some() && !visit(field, key, value) {
+        return;
+    }
+    let is_nested = |child: &Value| matches!(child, Value::Object(_) | Value::Array(_));
+    for (key, child) in entries(value, &[]).filter(|(_, child)| is_nested(child)) {
+        walk(&field::child(field, key), key, child, visit);
+    }
+    for (index, item) in list(value, &[]).iter().enumerate().filter(|(_, item)| is_nested(item)) {
+        walk(&format!("{field}[{index}]"), key, item, visit);
+    }
 }
 
-/// Collects the references in `value`, which is at `path`.
-fn collect<'a>(value: &'a Value, path: &mut Vec<Step<'a>>, found: &mut Vec<Reference<'a>>) {
-    let key = path.iter().rev().find_map(|step| if let Step::Key(key) = step { Some(*key) } else { None });
-    let Some((kind, name_field, parts)) = value.as_object().and(key).and_then(|key| target(key, value)) else {
-        let fields = entries(value, &[]).map(|(key, field)| (Step::Key(key), field));
-        let items = list(value, &[]).iter().enumerate().map(|(index, item)| (Step::Index(index), item));
-        for (step, child) in fields.chain(items).filter(|(_, it)| matches!(it, Value::Object(_) | Value::Array(_))) {
-            path.push(step);
-            collect(child, path, found);
-            path.pop();
+/// Collects the references in the spec of a workload, a route or an autoscaler.
+fn collect<'a>(spec: &'a Value, found: &mut Vec<Reference<'a>>) {
+    walk("spec", "spec", spec, &mut |field, key, value| {
+        let Some((kind, name_field, parts)) = target(key, value) else { return true };
+        let name = text(value, &[name_field]);
+        if parts.is_empty() {
+            found.push(Reference::new(format!("{field}.{name_field}"), kind, name, None));
         }
-        return;
-    };
-    let field = path.iter().fold(String::new(), |field, step| match step {
-        Step::Key(key) => crate::field::child(&field, key),
-        Step::Index(index) => format!("{field}[{index}]"),
+        for (below, part) in parts {
+            found.push(Reference::new(format!("{field}.{below}"), kind, name, Some(part)));
+        }
+        false
     });
-    let name = text(value, &[name_field]);
-    if parts.is_empty() {
-        found.push(Reference { field: format!("{field}.{name_field}"), kind, name, part: None });
-    }
-    found.extend(parts.into_iter().map(|(below, part)| Reference {
-        field: format!("{field}.{below}"),
-        kind,
-        name,
-        part: Some(part),
-    }));
 }
 
 /// The kind of a target, the field with its name, and the needed keys or ports with their fields.

@@ -7,6 +7,7 @@ mod change;
 mod fields;
 
 pub(crate) use change::Change;
+pub(crate) use fields::inputs;
 
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::Origin;
@@ -53,6 +54,7 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                 let fault = match objects.resolve(entry, reference) {
                     Resolution::Found | Resolution::Unknown => continue,
                     Resolution::NoObject if reference.is_indirect() => continue,
+                    Resolution::NoObject if reference.is_setting() => None,
                     Resolution::NoObject => objects.absence(reference.target(&entry.manifest.value), revision),
                     Resolution::NoPart(offered) => missing_part(reference, &offered),
                 };
@@ -255,9 +257,12 @@ fn is_built_in([kind, _, name]: Name) -> bool {
     }
 }
 
-/// Removes the namespace from the name of a cluster-scoped target.
+/// Removes the namespace from the name of a target that all namespaces share.
 fn scoped([kind, namespace, name]: Name<'_>) -> Name<'_> {
-    let is_global = matches!(kind, "ClusterRole" | "IngressClass" | "PriorityClass" | "RuntimeClass" | "StorageClass");
+    let is_global = matches!(
+        kind,
+        "AppProject" | "ClusterRole" | "IngressClass" | "PriorityClass" | "RuntimeClass" | "StorageClass"
+    );
     [kind, if is_global { "" } else { namespace }, name]
 }
 

@@ -8,15 +8,15 @@ use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::inventory::pairing::shared_suffix;
 use crate::inventory::{Deployer, Extent, Interim, Tool};
-use crate::review::references_in;
+use crate::references::inputs;
 use object::Value;
 use std::sync::Arc;
 
 /// Adds the objects that a deploying object refers to.
 pub(super) fn complete_settings(settings: &mut Vec<Manifest>, references: &References) {
     let Some(own) = settings.first() else { return };
-    let named = references_in(own.value.get("spec").unwrap_or(&Value::Null), own.value.namespace());
-    let targets = named.into_iter().map(|(target, _)| target).chain([["ArtifactGenerator", "", ""]]);
+    let named = inputs("spec", own.value.get("spec").unwrap_or(&Value::Null), own.value.namespace());
+    let targets = named.into_iter().map(|input| input.target).chain([["ArtifactGenerator", "", ""]]);
     let found = targets.flat_map(|target| references.closest(target, own)).chain(flux::sources_of(own, references));
     settings.extend(found.cloned().collect::<Vec<_>>());
 }

@@ -15,6 +15,7 @@ use crate::input::place::{self, Fragment, Place};
 use crate::input::{Manifest, type_of};
 use crate::inventory::{Deployer, Opaque, Tool};
 use crate::proof::Doubt;
+use crate::secrets::mask_values;
 use crate::unknown::has_placeholder;
 use object::{Value, map};
 use std::path::{Path, PathBuf};
@@ -254,7 +255,8 @@ impl<'a> Declared<'a> {
         let is_remote = |name: &&str| *name != "in-cluster" && !name.contains("://kubernetes.default");
         let secret = given(&object, &["spec", "kubeConfig", "secretRef", "name"]);
         let secret = secret.map(|name| format!("{}/{name}", object.namespace()));
-        let destination = named.filter(is_remote).or(secret.as_deref()).map(|name| unknowns.restore(name));
+        let destination =
+            named.filter(is_remote).or(secret.as_deref()).map(|name| mask_values(&unknowns.restore(name), Value::Null));
         let doubts = [
             is_true(&object, &["spec", "suspend"]).then_some(Doubt::Suspended),
             manifest.may_lack_value("").then_some(Doubt::GuessedValues),

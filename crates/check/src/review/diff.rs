@@ -21,8 +21,8 @@ pub struct FieldChange {
 /// A scalar or an empty collection that differs.
 pub(crate) struct Difference<'a> {
     pub field: String,
-    old: Option<&'a Value>,
-    new: Option<&'a Value>,
+    pub old: Option<&'a Value>,
+    pub new: Option<&'a Value>,
     is_in_secret: bool,
     /// Whether it is the value of a Secret's key. YAML reads an unquoted `{value}` as a map, whose keys are secret too.
     is_secret_value: bool,

@@ -5,7 +5,6 @@ use crate::input::type_of;
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references;
-use crate::repository::fields::{given, nodes, text};
 use object::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -144,7 +143,7 @@ impl<'a> Edits<'a> {
     }
 
     fn referred_to(&self, fields: &Value, namespace: &str, site: &Site) -> Vec<&Edit<'a>> {
-        references_in(fields, namespace).into_iter().flat_map(|(target, _)| self.named(target, site)).collect()
+        references::inputs("", fields, namespace).into_iter().flat_map(|input| self.named(input.target, site)).collect()
     }
 
     /// Returns the edits of the objects that a reference can mean. An empty name or namespace matches any.
@@ -157,25 +156,6 @@ impl<'a> Edits<'a> {
         };
         Vec::from_iter(self.objects.get(kind).into_iter().flatten().filter(is_meant)).into_iter()
     }
-}
-
-/// Returns the kind, the namespace and the name of each input that some fields refer to, with the reference itself.
-pub(crate) fn references_in<'v>(fields: &'v Value, namespace: &'v str) -> Vec<([&'v str; 3], &'v Value)> {
-    // The references in these fields are those of the deployed objects, and no inputs of their build.
-    const PASSED_ON: &[&str] = &["decryption", "healthChecks", "ignoreDifferences", "target", "values", "valuesObject"];
-    let mut found = Vec::new();
-    for (key, value) in nodes(fields, |key, _| PASSED_ON.contains(&key)) {
-        let implied =
-            ["ConfigMap", "Secret"].into_iter().find(|kind| key.to_lowercase().contains(&kind.to_lowercase()));
-        if let Some(kind) = given(value, &["kind"]).or(implied) {
-            let namespace = given(value, &["namespace"]).unwrap_or(namespace);
-            // A reference without a name has a selector.
-            if value.get("name").is_some() || value.get("selector").is_some() {
-                found.push(([kind, namespace, text(value, &["name"])], value));
-            }
-        }
-    }
-    found
 }
 
 /// Returns the fields that differ, except those that only decide when a controller acts.

@@ -1,15 +1,48 @@
 //! Decides whether deleting or updating an object destroys data.
 
-use super::Renderings;
+use super::{Renderings, Review, diff};
 use crate::input::{is_namespaced, qualified_name, type_of};
 use crate::inventory::Entry;
 use crate::platform;
 use crate::repository::fields::{entries, list, nodes, text};
-use crate::repository::is_generator;
+use crate::repository::{is_filled_by_controller, is_generator};
 use crate::unknown::has_placeholder;
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
+use kinds::quantity::Quantity;
 use object::Value;
+
+/// The keys with which custom resources configure volumes.
+const STORAGE_KEYS: [&str; 7] = [
+    "persistence",
+    "storage",
+    "storageClass",
+    "storageClassName",
+    "volume",
+    "volumeClaimTemplate",
+    "volumeClaimTemplates",
+];
+
+/// The groups whose custom resources only configure something or can be derived again, unless they request storage. The
+/// deletion of any other custom resource has an unknown effect.
+const STATELESS_GROUPS: [&str; 16] = [
+    "autoscaling.k8s.io",
+    "bitnami.com",
+    "cert-manager.io",
+    "cilium.io",
+    "gateway.envoyproxy.io",
+    "gateway.networking.k8s.io",
+    "keda.sh",
+    "metallb.io",
+    "monitoring.coreos.com",
+    "networking.istio.io",
+    "route.openshift.io",
+    "secrets-store.csi.x-k8s.io",
+    "security.istio.io",
+    "traefik.containo.us",
+    "traefik.io",
+    tenancy::api::GROUP,
+];
 
 /// The effect on data of deleting or updating an object.
 pub(super) enum Loss {
@@ -22,20 +55,18 @@ pub(super) enum Loss {
 /// Returns the loss from deleting an object. `cause` says why it is deleted.
 pub(super) fn of_deletion(old: &Entry, cause: &str, renderings: &Renderings) -> Option<Loss> {
     let object = &old.manifest.value;
-    let data = match () {
-        () if may_create_data(object) => return Some(Loss::Unknown),
-        () if platform::is_application(object) => match renderings.before(old).map(|all| lost_objects(&all, &[])) {
-            Some(names) if names.is_empty() => return None,
-            Some(names) => names.join(", "),
-            None => return Some(Loss::Unknown),
-        },
-        () => data_in(object)?.to_owned(),
-    };
-    Some(Loss::Data(format!("{cause}, together with {data}")))
+    if platform::is_application(object) {
+        let Some(objects) = renderings.before(old) else { return Some(Loss::Unknown) };
+        return of_rendered(&objects, &[], |names| format!("{cause}, together with {names}"));
+    }
+    match data_in(object) {
+        Some(data) if !may_create_data(object) => Some(Loss::Data(format!("{cause}, together with {data}"))),
+        _ => may_own_data(object).then_some(Loss::Unknown),
+    }
 }
 
 /// Returns the loss from an update that the server accepts.
-pub(super) fn of_update(before: &Entry, after: &Entry, renderings: &Renderings) -> Option<Loss> {
+pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, settings, .. }: &Review) -> Option<Loss> {
     let (old, new) = (&before.manifest.value, &after.manifest.value);
     if renderings.is_affected(after) {
         let Some((previous, current)) = renderings.before(before).zip(renderings.after(after)) else {
@@ -45,11 +76,54 @@ pub(super) fn of_update(before: &Entry, after: &Entry, renderings: &Renderings) 
         if placement(old) != placement(new) && !lost_objects(&previous, &[]).is_empty() {
             return Some(Loss::Unknown);
         }
-        let names = lost_objects(&previous, &current);
-        return (!names.is_empty()).then(|| Loss::Data(format!("the update deletes {}", names.join(", "))));
+        return of_rendered(&previous, &current, |names| format!("the update deletes {names}"));
+    }
+    if !settings.reviews {
+        return None;
+    }
+    let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
+    if owners.iter().any(|owner| !old_owners.contains(owner)) {
+        let cause = "the garbage collector deletes it unless the cluster has an owner with the UID that it now names";
+        return of_deletion(before, cause, renderings).or_else(|| of_spec(old, new));
+    }
+    of_spec(old, new)
+}
+
+/// Returns the loss from the other edits of an object.
+fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
+    let deletes_content =
+        |volume: &Value| !["", "Retain"].contains(&text(volume, &["spec", "persistentVolumeReclaimPolicy"]));
+    if type_of(new).2 == "PersistentVolume" && deletes_content(new) && !deletes_content(old) {
+        return Some(Loss::Data("its new reclaim policy deletes its content as soon as it has no claim".to_owned()));
     }
     let is_edited = old.get("spec") != new.get("spec");
-    (is_edited && may_create_data(old) || redirects_deployers(old, new)).then_some(Loss::Unknown)
+    (is_edited && may_create_data(old) || alters_storage(old, new) || redirects_deployers(old, new))
+        .then_some(Loss::Unknown)
+}
+
+/// Returns the loss between two renderings of an Application. `explain` turns the names of the lost objects into a sentence.
+fn of_rendered(before: &[Value], after: &[Value], explain: impl FnOnce(&str) -> String) -> Option<Loss> {
+    let names = lost_objects(before, after);
+    if !names.is_empty() {
+        return Some(Loss::Data(explain(&names.join(", "))));
+    }
+    let is_unknown = |old: &Value| match after.iter().find(|new| qualified_name(new) == qualified_name(old)) {
+        Some(new) => alters_storage(old, new),
+        None => may_own_data(old),
+    };
+    before.iter().any(is_unknown).then_some(Loss::Unknown)
+}
+
+/// Returns whether an update changes or removes a setting for the volumes of a custom resource, other than by raising a size.
+fn alters_storage(old: &Value, new: &Value) -> bool {
+    let Some(spec) = old.get("spec").filter(|_| has_unknown_controller(old)) else { return false };
+    let amount = |value: Option<&Value>| Quantity::parse(value?.as_str()?).ok();
+    diff::differences("", spec, new.get("spec").unwrap_or(&Value::Null)).iter().any(|difference| {
+        let is_raised =
+            amount(difference.old).zip(amount(difference.new)).is_some_and(|(before, after)| before <= after);
+        let is_of_storage = difference.field.split(['.', '[']).any(|key| STORAGE_KEYS.contains(&key));
+        is_of_storage && difference.old.is_some() && !is_raised
+    })
 }
 
 /// Returns the data that the objects of an Application have before an update but not after it.
@@ -73,7 +147,7 @@ pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_force
     let is_parent = deploys || may_create_data(object) || platform::is_application(object);
     let is_data = data_in(object).is_some();
     match field {
-        "metadata.name" | "metadata.namespace" => is_parent || is_data,
+        "metadata.name" | "metadata.namespace" => is_parent || is_data || may_own_data(object),
         _ if !field.starts_with("spec.") => false,
         _ if is_parent || is_data && is_forced => true,
         "spec.replicas" | "spec.ordinals.start" => has_claims(&key(object), object) && may_delete_when_scaled(object),
@@ -93,6 +167,15 @@ pub(super) fn may_create_data(object: &Value) -> bool {
         }
         _ if !has_unknown_controller(object) => false,
         _ => is_generator(object) || object.get("spec").is_some_and(|spec| describes_objects(spec, object)),
+    }
+}
+
+/// Returns whether deleting an object may delete data that a controller has created, such as a database or a password.
+fn may_own_data(object: &Value) -> bool {
+    match type_of(object) {
+        ("", _, "Secret") => is_filled_by_controller(object),
+        ("external-secrets.io", ..) => nodes(object, |_, _| false).any(|(key, _)| key == "generatorRef"),
+        (group, ..) => may_create_data(object) || has_unknown_controller(object) && !STATELESS_GROUPS.contains(&group),
     }
 }
 
@@ -170,17 +253,8 @@ fn data_in(object: &Value) -> Option<&'static str> {
 
 /// Returns whether a part of a custom resource configures volumes. An embedded manifest is an object of its own.
 fn requests_storage(value: &Value) -> bool {
-    const KEYS: [&str; 7] = [
-        "persistence",
-        "storage",
-        "storageClass",
-        "storageClassName",
-        "volume",
-        "volumeClaimTemplate",
-        "volumeClaimTemplates",
-    ];
     let mut children = entries(value, &[]).map(|(_, field)| field).chain(list(value, &[]));
-    KEYS.iter().any(|key| value.get(key).is_some())
+    STORAGE_KEYS.iter().any(|key| value.get(key).is_some())
         || children.any(|child| child.get("apiVersion").is_none() && requests_storage(child))
 }
 

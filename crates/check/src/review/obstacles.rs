@@ -1,27 +1,21 @@
-//! The reasons why a deployer fails after a change, although the server accepts each of its objects.
+//! The reasons why a deployer or a workload fails after a change, although the server accepts each of its objects.
 
 use super::fate::Successors;
 use super::project::Projects;
 use super::waits::{self, Waits};
-use super::{Review, edits, is_accepted, names};
+use super::watched::Watched;
+use super::{Change, Review, is_accepted, names, volumes};
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::{is_crd, type_of};
+use crate::input::is_crd;
 use crate::inventory::{Entry, Extent, Site, Tool, Update};
 use crate::proof::Judgement;
-use crate::references;
-use crate::repository::fields::{given, is_true, list, text};
+use crate::repository::fields::{given, is_true};
 use crate::unknown::has_placeholder;
-use object::Value;
 use std::collections::{HashMap, HashSet};
 
-/// Returns the obstacles that the change introduces. `deleted` are the objects that it deletes for good.
-pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted: &[(&Site, Entry)]) -> Vec<Finding> {
+/// Returns the obstacles that the change introduces. `changes` are its effects on the objects.
+pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes: &[Change]) -> Vec<Finding> {
     let [old_projects, projects] = [review.old, review.new].map(|revision| Projects::new(revision.entries));
-    let provided = review.new.entries.iter().map(|entry| (&entry.deployer.site, references::name(entry.manifest)));
-    let provided: HashSet<_> = provided.collect();
-    let gone = Vec::from_iter(
-        deleted.iter().filter(|(site, old)| !provided.contains(&(*site, references::name(old.manifest)))),
-    );
     let mut copies: HashMap<_, Vec<usize>> = HashMap::new();
     for (position, entry) in review.new.entries.iter().enumerate() {
         copies.entry((&entry.deployer.site, review.identity(entry))).or_default().push(position);
@@ -29,6 +23,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
     let mut namespaces = known_namespaces(review);
     let [old_waits, waits] = [review.old, review.new].map(|revision| Waits::new(revision.deployers));
     let mut late = waits::late_prerequisites(review, &waits);
+    let mut abandoned = volumes::abandoned(review, changes);
     let mut findings = Vec::new();
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Entry { manifest, deployer, .. } = *entry;
@@ -43,14 +38,11 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
         warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
         warnings.extend(absent_namespace(entry, &mut namespaces));
         warnings.extend(late.remove(&position));
+        warnings.extend(abandoned.remove(&position));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());
         }
-        let needed = gone.iter().filter(|(site, old)| **site == deployer.site && needs(&manifest.value, old));
-        warnings.extend(
-            needed.map(|(_, old)| format!("it needs {}, which this change removes", old.manifest.qualified_name())),
-        );
         let copies = copies.get(&(&deployer.site, review.identity(entry))).map_or(&[][..], Vec::as_slice);
         if before.is_some_and(|before| before.manifest.value != manifest.value)
             && copies.iter().all(|copy| waits::waits_for_itself(&review.new.entries[*copy]))
@@ -71,9 +63,11 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, deleted
         let obstacles = old_projects.deny_application(old).into_iter().chain(old_waits.deadlock(old));
         known.extend(obstacles.map(|obstacle| (review.key_of_previous(old), obstacle)));
     }
+    let mut watched = Watched::default();
     for new in review.new.deployers {
         let Some(place) = &new.place else { continue };
-        let obstacles = projects.deny_application(new).into_iter().chain(waits.deadlock(new));
+        let denial = projects.deny_application(new).or_else(|| watched.ignores(review, new));
+        let obstacles = denial.into_iter().chain(waits.deadlock(new));
         for obstacle in obstacles.filter(|obstacle| !known.contains(&(super::key(new), obstacle.clone()))) {
             let is_accepted = review.settings.accepted.iter().any(|name| names(name, &new.name, &new.home().name));
             let severity = if is_accepted { Severity::Note } else { Severity::Warning };
@@ -115,28 +109,6 @@ fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet
     let is_complete = deployer.site.is_cluster && deployer.extent == Extent::Whole;
     (is_needed && is_complete && known.get_mut(&deployer.site)?.insert(name))
         .then(|| format!("nothing is known to create the namespace {name}, so the object is rejected unless it exists"))
-}
-
-/// Returns whether an object of Flux or Argo CD needs another: as an input, as its project, or for its permissions.
-fn needs(user: &Value, other: &Entry) -> bool {
-    let group = type_of(user).0;
-    let Some(spec) = user.get("spec").filter(|_| group.ends_with(".toolkit.fluxcd.io") || group == "argoproj.io")
-    else {
-        return false;
-    };
-    let name = references::name(other.manifest);
-    let account = ["ServiceAccount", user.namespace(), text(spec, &["serviceAccountName"])];
-    let is_account = |subject: &Value| {
-        [text(subject, &["kind"]), given(subject, &["namespace"]).unwrap_or(name[1]), text(subject, &["name"])]
-            == account
-    };
-    let project = given(spec, &["project"]).or(given(spec, &["template", "spec", "project"]));
-    let sections = [spec].into_iter().chain(spec.get("decryption"));
-    let mut inputs = sections.flat_map(|fields| edits::references_in(fields, user.namespace()));
-    name == account
-        || list(&other.manifest.value, &["subjects"]).iter().any(is_account)
-        || name[0] == "AppProject" && project == Some(name[2])
-        || inputs.any(|(target, reference)| target == name && !is_true(reference, &["optional"]))
 }
 
 /// Reports a new size for a claim that names its volume, if the files lack the class that would decide on it.

@@ -106,11 +106,16 @@ fn permits_kind(project: &Value, [group, kind, name]: [&str; 3], is_cluster_scop
     (!has_whitelist || is_listed("namespaceResourceWhitelist")) && !is_listed("namespaceResourceBlacklist")
 }
 
-/// Returns whether an Application may be in a namespace. A regular expression, between slashes, is assumed to match.
+/// Returns whether an Application may be in a namespace.
 fn permits_home(project: &Value, namespace: &str) -> bool {
     let patterns = list(project, &["spec", "sourceNamespaces"]).iter().filter_map(Value::as_str);
-    let may_match = |pattern: &str| pattern.starts_with('/') || accepts(pattern, Some(namespace), None);
-    [namespace, project.namespace()].contains(&"") || patterns.chain([project.namespace()]).any(may_match)
+    let patterns = Vec::from_iter(patterns.chain([project.namespace()]));
+    [namespace, project.namespace()].contains(&"") || lists_namespace(&patterns, namespace)
+}
+
+/// Returns whether any of Argo CD's patterns may match a namespace. A regular expression, between slashes, is assumed to.
+pub(super) fn lists_namespace(patterns: &[&str], namespace: &str) -> bool {
+    patterns.iter().any(|pattern| pattern.starts_with('/') || accepts(pattern, Some(namespace), None))
 }
 
 fn permits_source(project: &Value, source: &Value) -> bool {

@@ -2,6 +2,7 @@
 
 mod interim;
 mod requests;
+mod templates;
 
 use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, Manifest, is_crd, type_of};
@@ -22,6 +23,7 @@ use crate::versions::Report;
 use crate::{baseline, parallel, references, unknown};
 use object::Value;
 use object::internal::version::{self, Version};
+use runtime::internal::Semantics;
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -296,7 +298,7 @@ impl<'a> Check<'a> {
         let replies = parallel::map(&servers, |server| {
             let stored = server.context.iter().filter(|it| server.members.binary_search(it).is_err());
             let old = stored.chain(&server.members).filter_map(|position| previous[*position]);
-            runner(&Job {
+            let job = Job {
                 objects: server.members.iter().map(|position| (value(position), requests[*position])).collect(),
                 context: server.context.iter().map(value).chain(supplied.iter().copied()).collect(),
                 old: removed_crds.iter().copied().chain(old).collect(),
@@ -304,7 +306,12 @@ impl<'a> Check<'a> {
                 options: &settings.options,
                 network: &settings.network,
                 target: if settings.versions.is_empty() { Target::Assumed } else { Target::Requested },
-            })
+            };
+            let mut diagnostics = runner(&job)?;
+            if settings.reviews || settings.semantics >= Semantics::V0_5 {
+                templates::admit(&job, &mut diagnostics, runner)?;
+            }
+            Ok(diagnostics)
         });
         let mut responses = Responses { entries: vec![Default::default(); entries.len()], sources: Vec::new() };
         for (server, reply) in servers.iter().zip(replies) {

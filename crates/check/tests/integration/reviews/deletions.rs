@@ -209,3 +209,52 @@ fn flux_reads_the_options_of_the_live_object() {
         expect(&review(&with_variables(&old), &[("apps/a.yaml", new)]), "data loss", is_lost);
     }
 }
+
+#[test]
+fn the_deletion_of_an_unknown_custom_resource_is_not_compared() {
+    for (group, expected) in [("s3.aws.upbound.io", &["warning"][..]), ("cert-manager.io", &[])] {
+        let object = format!("{{apiVersion: {group}/v1, kind: Thing, metadata: {{name: a}}, spec: {{region: a}}}}");
+        let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &object)];
+        assert_eq!(severities(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "not compared"), expected, "{group}");
+        expect(&review(&files, &[("apps/a.yaml", &object.replace("region: a", "region: b"))]), "not compared", false);
+    }
+}
+
+#[test]
+fn an_edit_to_the_storage_of_a_custom_resource_is_not_compared() {
+    let old = "{apiVersion: x.example/v1, kind: Search, metadata: {name: a},
+        spec: {version: 1, nodes: [{name: hot, storage: {size: 2Gi, class: fast}}]}}";
+    for (from, to, is_unknown) in [
+        ("hot", "warm", true),
+        ("2Gi", "1Gi", true),
+        ("fast", "slow", true),
+        ("storage", "other", true),
+        ("2Gi", "10Gi", false),
+        ("version: 1", "version: 2", false),
+    ] {
+        expect(&review(&[("a.yaml", old)], &[("a.yaml", &old.replace(from, to))]), "not compared", is_unknown);
+    }
+}
+
+#[test]
+fn an_update_can_make_the_cluster_delete_data() {
+    let owned = "name: data, ownerReferences: [{apiVersion: v1, kind: Pod, name: a, uid: b}]";
+    let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a}, spec: {accessModes: [ReadWriteOnce],
+        capacity: {storage: 1Gi}, csi: {driver: a, volumeHandle: b}, persistentVolumeReclaimPolicy: Retain}}";
+    for (safe, risky) in [(CLAIM, CLAIM.replace("name: data", owned)), (volume, volume.replace("Retain", "Delete"))] {
+        expect(&review(&[("a.yaml", safe)], &[("a.yaml", &risky)]), "data loss", true);
+        expect(&review(&[("a.yaml", &risky)], &[("a.yaml", safe)]), "data loss", false);
+    }
+}
+
+#[test]
+fn the_deletion_of_a_generated_password_is_not_compared() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a, annotations: {x.example/autogenerate: password}}}";
+    let external = "{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: a},
+        spec: {dataFrom: [{sourceRef: {generatorRef: {name: a}}}]}}";
+    for generated in [secret, external] {
+        for (object, is_unknown) in [(generated, true), (&generated.replace("generat", "other"), false)] {
+            expect(&review(&[("a.yaml", object)], &[("a.yaml", CONFIG_MAP)]), "not compared", is_unknown);
+        }
+    }
+}

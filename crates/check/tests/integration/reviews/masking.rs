@@ -198,3 +198,14 @@ fn a_secret_that_only_an_installation_renders_is_masked_in_an_upgrade() {
     expect(&report, "data.b", true);
     expect(&report, "barracuda", false);
 }
+
+#[test]
+fn the_template_of_a_secret_and_the_password_of_a_destination_are_masked() {
+    let sealed = "{apiVersion: bitnami.com/v1alpha1, kind: SealedSecret, metadata: {name: a},
+        spec: {template: {data: {dsn: barracuda}}}}";
+    let application = APPLICATION.replace("name: prod", "server: 'https://a:swordfish@prod.example'");
+    let files = [("shop.yaml", &*application), ("apps/a.yaml", sealed)];
+    let report = review(&files, &[("apps/a.yaml", &sealed.replace("barracuda", "swordfish"))]);
+    expect(&report, "spec.template.data.dsn", true);
+    expect(&report, "swordfish", false);
+}

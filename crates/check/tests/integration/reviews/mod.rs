@@ -12,6 +12,7 @@ mod references;
 mod releases;
 mod uncompared;
 mod updates;
+mod workloads;
 
 use check::internal::{Settings, Sources, read_current, read_repository, run};
 use std::path::Path;

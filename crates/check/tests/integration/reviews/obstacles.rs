@@ -87,7 +87,7 @@ fn a_deployer_needs_its_account_and_its_inputs() {
     ] {
         let release = format!("{RELEASE}  {field}");
         let report = review(&with_variables(&format!("{release}\n---\n{object}")), &[("apps/a.yaml", &release)]);
-        expect(&report, "which this change removes", is_needed);
+        expect(&report, "this change removes", is_needed);
     }
 }
 
@@ -245,4 +245,58 @@ fn a_static_volume_that_grows_and_a_port_that_a_rollout_lacks_are_warnings() {
     let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
     assert_eq!(severities(&report, "static volume v"), ["warning"], "{report}");
     assert_eq!(severities(&report, "Rollout web has no port named htp"), ["warning"], "{report}");
+}
+
+#[test]
+fn an_application_needs_its_project() {
+    let project = "{apiVersion: argoproj.io/v1alpha1, kind: AppProject, metadata: {name: team, namespace: argocd}}";
+    let child = APPLICATION.replace("spec: {", "spec: {project: team, ");
+    let files =
+        [("root.yaml", &*parent()), ("children/shop.yaml", &child), ("children/a.yaml", project), ("apps/a.yaml", JOB)];
+    let report = review(&files, &[("children/a.yaml", CONFIG_MAP)]);
+    assert_eq!(severities(&report, "spec.project: this change removes AppProject team"), ["warning"], "{report}");
+}
+
+#[test]
+fn argo_cd_must_watch_the_namespace_of_an_application() {
+    let parameters = |namespaces: &str| {
+        let head = CONFIG_MAP.replace("settings", "argocd-cmd-params-cm, namespace: argocd");
+        format!("{head}data: {{application.namespaces: '{namespaces}'}}")
+    };
+    let child = |namespace: &str| APPLICATION.replace(", namespace: argocd", namespace);
+    let is_ignored = |report: String| severities(&report, "not known to watch") == ["warning"];
+    let files = [("root.yaml", &*parent()), ("children/a.yaml", &parameters("a, team-*")), ("apps/a.yaml", JOB)];
+    for (namespace, expected) in
+        [(", namespace: argocd", false), (", namespace: team-a", false), (", namespace: shop", true), ("", true)]
+    {
+        assert_eq!(is_ignored(review(&files, &[("children/b.yaml", &child(namespace))])), expected, "{namespace}");
+    }
+    for (namespace, expected) in [(", namespace: team-a", true), (", namespace: enabled-elsewhere", false)] {
+        let child = child(namespace);
+        let files = [&files[..], &[("children/b.yaml", &child)]].concat();
+        assert_eq!(is_ignored(review(&files, &[("children/a.yaml", &parameters("a"))])), expected, "{namespace}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_output_of_a_bootstrap_may_be_missing() {
+    let flux = FLUX.replace("  targetNamespace: shop\n", "").replace("namespace: shop", "namespace: flux-system");
+    let invalid = CONFIG_MAP.replace("settings", "INVALID, namespace: default");
+    let files = [("prod/apps.yaml", &*flux), ("apps/a.yaml", &invalid), ("prod/flux-system/.keep", "")];
+    for files in [&files[..], &files[..2]] {
+        for (entry, severity) in [("flux-system", "warning"), ("flux-system/gotk-sync.yaml", "warning"), ("x", "error")]
+        {
+            let kustomization = format!("resources: [{entry}, apps.yaml]");
+            let root = repository(&[files, &[("prod/kustomization.yaml", &kustomization)]].concat());
+            let inventory = read_repository(&Sources { reviews: false, ..sources(root.path()) });
+            let report = run(&inventory, None, &Settings::default()).unwrap().json(&inventory.coverage);
+            let missing = [format!("{entry} is missing"), format!("{entry}: no such file")];
+            assert_eq!(missing.map(|text| severities(&report, &text)).concat(), [severity], "{report}");
+            assert_eq!(severities(&report, "RFC 1123"), ["error"], "{report}");
+        }
+    }
+    let bootstrap = flux.replace("name: apps", "name: flux").replace("./apps", "./prod/flux-system");
+    let report = review(&files[..2], &[("prod/flux.yaml", &bootstrap)]);
+    assert_eq!(severities(&report, "does not exist"), ["warning"], "{report}");
 }

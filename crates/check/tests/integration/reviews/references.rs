@@ -131,3 +131,25 @@ fn a_probe_names_a_port_of_its_container() {
     expect_warning(&edit(APPLICATION, &[&old], &[&broken.replace("port: http", "port: 80")]), None);
     expect_warning(&edit(APPLICATION, &[&broken], &[&broken, CONFIG_MAP]), None);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_target_must_be_listed_in_a_kustomization() {
+    let (plain, user) = (web("", ""), web("", "envFrom: [{configMapRef: {name: settings}}]"));
+    let (target, listed) = (("apps/b.yaml", CONFIG_MAP), ("apps/kustomization.yaml", "resources: [a.yaml, b.yaml]"));
+    let message = Some("b.yaml, but nothing deploys that file");
+    let base =
+        [("shop.yaml", APPLICATION), ("apps/kustomization.yaml", "resources: [a.yaml]"), ("apps/a.yaml", &plain)];
+    let reference = ("apps/a.yaml", user.as_str());
+    for base in [&base[..], &base[1..]] {
+        for (merged, edits, message) in [
+            (&[][..], &[reference, target][..], message),
+            (&[target], &[reference], message),
+            (&[reference], &[target], message),
+            (&[reference, target], &[], None),
+            (&[target], &[reference, listed], None),
+        ] {
+            expect_warning(&review(&[base, merged].concat(), edits), message);
+        }
+    }
+}

@@ -112,3 +112,12 @@ fn flux_adds_build_metadata_to_the_version() {
         expect(&report, "Flux ignores", !has_metadata);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_new_rejection_is_a_warning_even_if_a_value_is_unknown() {
+    let release = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: absent}}]");
+    let invalid = CONFIG_MAP.replace("settings", "'{{ .Values.name }}_'");
+    let report = review(&[CHART, ("shop.yaml", &release), (TEMPLATE, CONFIG_MAP)], &[(TEMPLATE, &invalid)]);
+    assert_eq!(severities(&report, "RFC 1123"), ["warning"], "{report}");
+}

@@ -1,0 +1,364 @@
+//! Decides the action on each object of two revisions.
+
+use super::fate::{Fate, Successors, Trigger};
+use super::loss::{self, Loss};
+use super::uncompared::{self, Uncompared};
+use super::{Action, Change, Edits, Effects, FieldChange, NOT_COMPARED, Review, diff, is_accepted, key, names};
+use crate::finding::{Diagnostic, Severity};
+use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
+use crate::inventory::servers::defined_type;
+use crate::inventory::{Deployer, Entry, Extent, Site, Tool, Update};
+use crate::platform;
+use crate::repository::fields::{list, text};
+use crate::settings::Settings;
+use object::Value;
+use std::collections::HashSet;
+
+const DESELECTED: &str = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
+
+/// Lists the changes, given the current versions of the previous deployers.
+pub(super) fn compare<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Effects<'a> {
+    let mut comparison = Comparison {
+        review,
+        successors,
+        paired: review.pairing.previous.iter().flatten().copied().collect(),
+        uncompared: HashSet::new(),
+        containers: Vec::new(),
+        effects: Effects::default(),
+    };
+    for uncompared in uncompared::find(review, successors, edits) {
+        comparison.report_uncompared(uncompared);
+    }
+    comparison.compare_current_objects();
+    comparison.compare_removed_objects();
+    comparison.delete_contents();
+    comparison.effects
+}
+
+/// A review in progress.
+struct Comparison<'a, 'r> {
+    review: &'r Review<'a>,
+    successors: &'r Successors<'a>,
+    /// The positions of the previous entries that have a current version.
+    paired: HashSet<usize>,
+    /// The sites and the names of the changes with [`Action::Unknown`].
+    uncompared: HashSet<(&'a Site, String)>,
+    /// The Namespaces and CRDs that are deleted, also if they are created again.
+    containers: Vec<(&'a Site, &'a Manifest)>,
+    effects: Effects<'a>,
+}
+
+impl<'a> Comparison<'a, '_> {
+    /// Lists the objects that are added, changed or recreated.
+    fn compare_current_objects(&mut self) {
+        let review = self.review;
+        let applied: HashSet<_> = review.new.entries.iter().map(|it| (key(it.deployer), review.identity(it))).collect();
+        let confidential = self.confidential_inputs();
+        // Their objects may have been in the previous input that could not be built.
+        let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
+        let repaired = failed.filter(|old| self.successors.is_affected(old));
+        let repaired: HashSet<_> = repaired.map(|old| review.key_of_previous(old)).collect();
+
+        for (position, entry) in review.new.entries.iter().enumerate() {
+            let site = &entry.deployer.site;
+            let Some(before) = review.previous(position) else {
+                if !repaired.contains(&key(entry.deployer)) && !review.pairing.is_dropped(entry.deployer) {
+                    self.record(entry, site, Action::Add, Vec::new(), None);
+                }
+                continue;
+            };
+            let (old, new) = (&before.manifest.value, &entry.manifest.value);
+            let is_untracked = before.deployer.tracks(before.manifest) && !entry.deployer.tracks(entry.manifest);
+            if is_untracked && matches!(self.fate(before, false), Fate::Deleted(_)) {
+                let cause = format!("it leaves the manifest of {}, which deletes it", before.deployer.name);
+                self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, &cause));
+                continue;
+            }
+            let is_retained = before.deployer.is_succeeded_by(entry.deployer)
+                || applied.contains(&(review.key_of_previous(before.deployer), review.identity(before)));
+            let fate = self.fate(before, is_retained);
+            if fate == Fate::Deleted(Trigger::Selector) {
+                self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, DESELECTED));
+            }
+            let is_sent = review.pairing.is_synced(entry.deployer)
+                && entry.deployer.request(entry.manifest).update != Update::Skip;
+            let handover;
+            let recreation = match fate {
+                _ if review.recreated.contains(&position) => {
+                    Some("its update is rejected, so it is deleted and created again")
+                }
+                Fate::Deleted(Trigger::Reinstallation) => {
+                    Some("its Helm release gets another name, namespace or chart, so Flux uninstalls it")
+                }
+                Fate::Deleted(Trigger::Interim) => {
+                    Some("a deployer can see the new files before its own new settings, and then deletes it")
+                }
+                Fate::Deleted(Trigger::Removal) if is_retained => {
+                    Some("a parent is deleted, renamed or replaced, which deletes it")
+                }
+                Fate::Deleted(Trigger::Removal) => {
+                    handover = format!(
+                        "{} deletes it before or after {} applies it",
+                        before.deployer.name, entry.deployer.name
+                    );
+                    Some(handover.as_str())
+                }
+                _ if is_sent => entry.deployer.recreation(old, new),
+                _ => None,
+            };
+            let masks_inputs = confidential.contains(&entry.manifest.qualified_name())
+                || loss::may_create_data(new)
+                || review.renderings.is_unknown(before)
+                || review.renderings.is_unknown(entry);
+            let manifests = [before.manifest, entry.manifest];
+            let mut fields = diff::compare(manifests, [old, new], review.secrets, masks_inputs);
+            // An Application that is not edited can use a definition that is.
+            let is_redefined = fields.is_empty() && review.renderings.is_affected(entry);
+            if is_redefined {
+                match review.renderings.both(before, entry) {
+                    Some([old, new]) => fields = diff::compare(manifests, [&old, &new], review.secrets, false),
+                    None => self.report_uncompared(uncompared::of_controller(entry, site)),
+                }
+            }
+            let scaling = loss::of_scaling(old, if is_sent { new } else { old }, || review.autoscalers(new, site));
+            let may_fail = is_sent && review.settings.reviews && entry.deployer.tracks(entry.manifest);
+            let on_failure = entry.deployer.deletion_on_failure(new).filter(|_| may_fail);
+            let without_api = entry
+                .manifest
+                .needs_other_api(before.manifest)
+                .then_some("it is deleted unless the cluster has the API for which its chart now tests");
+            let side_effect = scaling.or_else(|| review.loss_of_deletion(before, on_failure.or(without_api)?));
+            if let Some(cause) = recreation {
+                self.record(
+                    entry,
+                    site,
+                    Action::Recreate,
+                    fields,
+                    review.loss_of_deletion(before, cause).or(side_effect),
+                );
+            } else if side_effect.is_some() || (is_sent || is_redefined) && !fields.is_empty() {
+                let is_forced = entry.deployer.request(entry.manifest).update == Update::Force;
+                let doubt =
+                    review.doubt_about_update(position).filter(|_| is_forced && old.get("spec") != new.get("spec"));
+                let cause = doubt.map(|doubt| format!("{doubt}, and a rejected update recreates it"));
+                let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
+                let loss = loss.or(side_effect).or_else(|| loss::of_update(before, entry, review));
+                self.record(entry, site, Action::Change, fields, loss);
+            } else if review.pairing.site(before.deployer) != site
+                && before.deployer.root_file.as_deref().is_some_and(|file| entry.deployer.has_read(file))
+            {
+                // It was a root only because nothing included it.
+                self.record(entry, site, Action::Add, Vec::new(), None);
+            }
+        }
+    }
+
+    /// Returns the names of the deployers whose inputs are masked, and of the ConfigMaps with their Helm values. Those of
+    /// an ApplicationSet are shown unless they can reach a Secret, a chart or an unknown object.
+    fn confidential_inputs(&self) -> HashSet<String> {
+        let Review { old, new, .. } = self.review;
+        let entries = old.entries.iter().chain(new.entries);
+        let receivers = entries.filter(|entry| entry.manifest.kind() == "Secret" || entry.manifest.is_of_release);
+        let all = old.deployers.iter().chain(new.deployers).map(|deployer| &**deployer);
+        let direct = receivers.map(|entry| entry.deployer).chain(all.clone().filter(|it| it.extent != Extent::Whole));
+        let mut names = HashSet::new();
+        for deployer in direct.flat_map(Deployer::lineage).chain(all.filter(|it| it.tool != Tool::ArgoSet)) {
+            names.insert(deployer.name.clone());
+            let sources = list(&deployer.object, &["spec", "valuesFrom"]).iter().map(|it| text(it, &["name"]));
+            names.extend(sources.map(|name| format!("ConfigMap/{}/{name}", deployer.object.namespace())));
+        }
+        names
+    }
+
+    /// Lists the objects that are deleted or orphaned.
+    fn compare_removed_objects(&mut self) {
+        let review = self.review;
+        let location = |entry: &Entry<'a>| (review.pairing.site(entry.deployer), review.identity(entry));
+        let surviving: HashSet<_> =
+            self.paired.iter().map(|position| location(&review.old.entries[*position])).collect();
+        let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
+        let added: HashSet<_> = added.map(|(_, entry)| (entry.manifest.kind(), entry.manifest.name())).collect();
+        for entry in review.pairing.removed(review.old) {
+            let Entry { manifest, deployer, .. } = *entry;
+            let site = review.pairing.site(deployer);
+            let survives = surviving.contains(&location(entry));
+            let (action, cause) = match self.fate(entry, false) {
+                _ if manifest.value.name().is_empty() => continue,
+                // A file that nothing deployed is now in use.
+                _ if deployer.is_unused() && added.contains(&(manifest.kind(), manifest.name())) => continue,
+                Fate::Deleted(Trigger::Selector) => (Action::Delete, DESELECTED.to_owned()),
+                Fate::Deleted(_) if survives && deployer.tool != Tool::User => (
+                    Action::Recreate,
+                    format!("{} deletes it, although another deployer applies it too", deployer.name),
+                ),
+                _ if survives => continue,
+                Fate::Deleted(_) if deployer.tool == Tool::User => {
+                    (Action::Delete, "it is no longer in the files".to_owned())
+                }
+                Fate::Deleted(_)
+                    if deployer.prunes() && self.successors.of(deployer).is_some_and(|it| !it.prunes()) =>
+                {
+                    let advice = "unless its new settings arrive first; turn pruning off in an earlier change";
+                    (Action::Delete, format!("{} deletes it, {advice}", deployer.name))
+                }
+                Fate::Deleted(_) if deployer.may_be_outdated() => {
+                    let risk =
+                        "its ApplicationSet does not update every setting, so pruning may be enabled in the cluster";
+                    (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
+                }
+                Fate::Deleted(_) if deployer.skips_updates(&manifest.value) => {
+                    let risk = "Flux never updates it, so the cluster may lack any protection that it has in Git";
+                    (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
+                }
+                Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
+                Fate::Orphaned => {
+                    self.record(entry, site, Action::Orphan, Vec::new(), None);
+                    continue;
+                }
+                // The deployer that could not be built has been reported.
+                Fate::Unknown | Fate::Kept => continue,
+            };
+            self.record(entry, site, action, Vec::new(), review.loss_of_deletion(entry, &cause));
+            let is_reported = action == Action::Delete && !survives && !is_accepted(review.settings, manifest, site);
+            self.effects.deleted.extend(is_reported.then_some((site, *entry)));
+        }
+    }
+
+    /// Lists the objects that are deleted with their Namespace or their CRD, whatever their own deployers do.
+    fn delete_contents(&mut self) {
+        let review = self.review;
+        for (site, container) in std::mem::take(&mut self.containers) {
+            let cause = format!("{} is deleted, which deletes it", container.qualified_name());
+            for (position, entry) in review.old.entries.iter().enumerate() {
+                if review.pairing.site(entry.deployer) != site || !contains(container, entry.manifest, review.settings)
+                {
+                    continue;
+                }
+                let name = entry.manifest.qualified_name();
+                let is_listed = |change: &Change| change.cluster == site.name && change.object == name;
+                if self.effects.changes.iter().any(|it| is_listed(it) && it.action <= Action::Recreate) {
+                    continue;
+                }
+                let is_replaced = |it: &mut Change| is_listed(it) && it.action != Action::Unknown;
+                let fields = self.effects.changes.extract_if(.., is_replaced).flat_map(|it| it.fields).collect();
+                let action = if self.paired.contains(&position) { Action::Recreate } else { Action::Delete };
+                self.record(entry, site, action, fields, review.loss_of_deletion(entry, &cause));
+            }
+        }
+    }
+
+    fn fate(&self, old: &Entry<'a>, is_retained: bool) -> Fate {
+        let is_left_by_helm = || {
+            old.helm_output() == Some(HelmOutput::Retained)
+                && self.review.new.entries.iter().any(|new| new.helm_output().is_some())
+        };
+        match self.successors.fate(old.deployer, &old.manifest.value, is_retained) {
+            Fate::Deleted(_) if !old.deployer.tracks(old.manifest) || is_left_by_helm() => Fate::Orphaned,
+            fate => fate,
+        }
+    }
+
+    /// Lists a change, and warns if it destroys data or may do so.
+    fn record(
+        &mut self,
+        entry: &Entry<'a>,
+        site: &'a Site,
+        action: Action,
+        fields: Vec<FieldChange>,
+        loss: Option<Loss>,
+    ) {
+        let Entry { manifest, deployer, .. } = *entry;
+        let settings = self.review.settings;
+        let is_accepted = is_accepted(settings, manifest, site);
+        // Without a review, only a deployer is known to prune, but a removed CRD is always reported.
+        let is_reported = settings.reviews || deployer.tool != Tool::User || is_crd(&manifest.value);
+        let is_container = manifest.kind() == "Namespace" || is_crd(&manifest.value);
+        if settings.reviews && is_container && action <= Action::Recreate && !deployer.is_unused() {
+            self.containers.push((site, manifest));
+        }
+        let loses_data = matches!(loss, Some(Loss::Data(_)));
+        match loss.filter(|_| is_reported) {
+            Some(Loss::Data(sentence)) => {
+                let mut message = match site {
+                    _ if deployer.tool == Tool::User && is_crd(&manifest.value) && action == Action::Delete => {
+                        "the CRD is no longer in the files; deleting it deletes its custom resources".to_owned()
+                    }
+                    Site { name, is_cluster: true } => format!("data loss in the cluster {name}: {sentence}"),
+                    _ => format!("data loss: {sentence}"),
+                };
+                message.extend(deployer.doubt.map(|doubt| format!("; {}", doubt.reason())));
+                let severity = if is_accepted { Severity::Note } else { Severity::Warning };
+                let finding = manifest.finding(Diagnostic::new(severity, "", message));
+                self.effects.warn(&site.name, manifest.qualified_name(), finding);
+            }
+            Some(Loss::Unknown) if !deployer.is_unused() => {
+                self.report_uncompared(uncompared::of_controller(entry, site))
+            }
+            Some(Loss::Unknown) | None => {}
+        }
+        if !deployer.is_unreached() || loses_data {
+            self.effects.changes.push(Change {
+                cluster: site.name.clone(),
+                deployer: deployer.name.clone(),
+                object: manifest.qualified_name(),
+                action,
+                fields,
+                loses_data,
+                is_accepted,
+            });
+        }
+    }
+
+    /// Lists something whose effects are unknown, unless it is listed already.
+    fn report_uncompared(&mut self, Uncompared { name, site, mut finding }: Uncompared<'a>) {
+        let settings = self.review.settings;
+        if !settings.reviews || !self.uncompared.insert((site, name.clone())) {
+            return;
+        }
+        let is_accepted = settings.accepted.iter().any(|accepted| names(accepted, &name, &site.name));
+        let cluster = if site.is_cluster { format!(" in the cluster {}", site.name) } else { String::new() };
+        finding.message = format!("{NOT_COMPARED}{name}{cluster}: {}", finding.message);
+        self.effects.add_unknown(name, &site.name, finding, is_accepted, settings);
+    }
+}
+
+/// Returns whether an object is in a Namespace, or is a custom resource of a CRD.
+fn contains(container: &Manifest, member: &Manifest, settings: &Settings) -> bool {
+    let (group, _, kind) = type_of(&member.value);
+    if is_crd(&container.value) {
+        return defined_type(&container.value) == Some((group, kind));
+    }
+    match (member.value.namespace(), is_namespaced(&member.value)) {
+        (_, Some(false)) | ("", None) => false,
+        ("", Some(true)) => container.name() == settings.options.namespace,
+        (namespace, _) => container.name() == namespace,
+    }
+}
+
+impl<'a> Review<'a> {
+    /// Returns the previous and the current autoscaler of a workload.
+    fn autoscalers(&self, workload: &Value, site: &Site) -> [Option<&'a Value>; 2] {
+        let shares_cluster = |other: &Site| other == site || !other.is_cluster && !site.is_cluster;
+        let find = |entries: &'a [Entry<'a>], site_of: &dyn Fn(&'a Deployer) -> &'a Site| {
+            let own = entries.iter().filter(|entry| site_of(entry.deployer) == site);
+            let others = entries.iter().filter(|entry| shares_cluster(site_of(entry.deployer)));
+            loss::autoscaler_of(workload, own.chain(others).map(|entry| &entry.manifest.value))
+        };
+        [find(self.old.entries, &|old| self.pairing.site(old)), find(self.new.entries, &|new| &new.site)]
+    }
+
+    fn loss_of_deletion(&self, old: &Entry, cause: &str) -> Option<Loss> {
+        loss::of_deletion(old, cause, self.renderings)
+    }
+
+    /// Returns why the cluster may reject the update of a current entry although no rejection was seen here.
+    fn doubt_about_update(&self, position: usize) -> Option<&'static str> {
+        let object = &self.new.entries[position].manifest.value;
+        if position >= self.validated {
+            return Some("its kind is skipped");
+        }
+        // The manager's own admission has validated an Application.
+        (is_namespaced(object).is_none() && !platform::is_application(object))
+            .then_some("its operator may have a webhook")
+    }
+}

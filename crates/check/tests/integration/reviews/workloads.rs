@@ -1,0 +1,118 @@
+//! The Pods and the claims of workloads.
+
+use super::*;
+
+const LEFT: &str = "is left behind";
+
+fn database() -> String {
+    STATEFUL_SET.replace("${V}", "1")
+}
+
+fn edit(deployer: &str, old: &str, new: &str) -> String {
+    review(&[("shop.yaml", deployer), ("apps/a.yaml", old)], &[("apps/a.yaml", new)])
+}
+
+fn limit_range(limit: &str) -> String {
+    format!("{{apiVersion: v1, kind: LimitRange, metadata: {{name: a}}, spec: {{limits: [{{{limit}}}]}}}}")
+}
+
+#[test]
+fn a_renamed_stateful_set_leaves_its_claims_behind() {
+    let old = database();
+    let renamed = old.replace("name: db", "name: orders");
+    let restored = CLAIM.replace("name: data", "name: d-orders-0").replace("spec: {", "spec: {volumeName: v, ");
+    for (new, is_left) in [
+        (renamed.clone(), true),
+        (old.replace("name: db", "name: db, namespace: other"), true),
+        (old.replace("name: d}", "name: e}"), true),
+        (format!("{renamed}---\n{restored}"), false),
+        (format!("{renamed}---\n{old}"), false),
+        (old.replace("image: db", "image: next"), false),
+        (CONFIG_MAP.to_owned(), false),
+    ] {
+        let report = edit(APPLICATION, &old, &new);
+        assert_eq!(severities(&report, LEFT), Vec::from_iter(is_left.then_some("warning")), "{new}: {report}");
+    }
+    let [old, renamed] = [old, renamed].map(|set| set.replace("whenScaled", "whenDeleted"));
+    let report = edit(APPLICATION, &old, &renamed);
+    expect(&report, "data loss", true);
+    expect(&report, LEFT, false);
+}
+
+#[test]
+fn a_renamed_claim_is_empty_even_if_nothing_is_pruned() {
+    let volume = "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}], restartPolicy";
+    let old = format!("{CLAIM}---\n{}", JOB.replace("restartPolicy", volume));
+    let new = old.replace(": data", ": orders");
+    expect(&edit(&APPLICATION.replace("true", "false"), &old, &new), LEFT, true);
+    expect(&edit(APPLICATION, &old, &new), LEFT, false);
+    let scratch = old.replace("persistentVolumeClaim: {claimName: data}", "emptyDir: {}");
+    expect(&edit(APPLICATION, &old, &scratch), LEFT, true);
+}
+
+#[test]
+fn a_limit_range_applies_to_templates() {
+    let set = database().replace("image: db", "image: db, resources: {requests: {memory: 1Gi}}");
+    let set = set.replace("name: c,", "name: c, volumeMounts: [{name: d, mountPath: /d}],");
+    for (limit, message) in [
+        ("type: Container, default: {memory: 256Mi}", Some("must be less than or equal to memory limit")),
+        ("type: Container, min: {memory: 2Gi}", Some("minimum memory usage per Container is 2Gi")),
+        ("type: PersistentVolumeClaim, min: {storage: 2Gi}", Some("its PersistentVolumeClaims are rejected")),
+        ("type: Container, default: {memory: 2Gi}", None),
+    ] {
+        let range = limit_range(limit);
+        let both = format!("{set}---\n{range}");
+        for (old, severity) in [(&set, "warning"), (&range, "warning"), (&both, "note")] {
+            let report = edit(APPLICATION, old, &both);
+            let found = severities(&report, message.unwrap_or("are rejected"));
+            assert_eq!(found, Vec::from_iter(message.map(|_| severity)), "{report}");
+        }
+    }
+}
+
+#[test]
+fn a_limit_range_needs_the_same_namespace_and_known_amounts() {
+    let range = limit_range("type: Container, min: {memory: 2Gi}");
+    for (range, amount, is_rejected) in [
+        (range.clone(), "1Gi", true),
+        (range.clone(), "'${MEMORY}'", false),
+        (range.replace("min", "max").replace("2Gi", "'${MEMORY}'"), "1Gi", false),
+        (range.replace("name: a", "name: a, namespace: other"), "1Gi", false),
+    ] {
+        let job = JOB.replace("name: a", &format!("name: a, resources: {{requests: {{memory: {amount}}}}}"));
+        expect(&edit(APPLICATION, &range, &format!("{job}---\n{range}")), "its Pods are rejected", is_rejected);
+    }
+}
+
+#[test]
+fn a_policy_for_pods_applies_to_templates() {
+    let policy = "apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: a}
+spec:
+  matchConstraints: {resourceRules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [pods]}]}
+  validations:
+  - expression: has(object.metadata.ownerReferences) && object.spec.containers.all(c, c.image != 'web:latest')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: a}
+spec: {policyName: a, validationActions: [Deny]}
+";
+    for (image, is_rejected) in [("web:latest", true), ("web:1", false)] {
+        let new = format!("{policy}---\n{}", JOB.replace("web:1", image));
+        expect(&edit(APPLICATION, policy, &new), "its Pods are rejected", is_rejected);
+    }
+}
+
+#[test]
+fn pod_security_is_reported_once_for_a_template() {
+    let job = JOB.replace("name: a", "name: a, securityContext: {privileged: true}");
+    for level in ["baseline", "privileged"] {
+        let labels = format!("pod-security.kubernetes.io/enforce: baseline, pod-security.kubernetes.io/warn: {level}");
+        let namespace = format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: shop, labels: {{{labels}}}}}}}");
+        let new = format!("{job}---\n{namespace}");
+        let report = edit(&APPLICATION.replace("default", "shop"), &namespace, &new);
+        assert_eq!(severities(&report, "PodSecurity"), ["warning"], "{report}");
+    }
+}
