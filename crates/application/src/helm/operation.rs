@@ -27,7 +27,7 @@ use super::gatekeeper::{Gatekeeper, forward, rejection};
 use super::gateway::Exchange;
 use super::inventory::{Inventory, Role};
 use super::process;
-use super::progress::{Outcome, Progress};
+use super::progress::{Outcome, Progress, is_outage};
 use super::settings::Settings;
 use super::slots::Slot;
 use super::tracked::Target;
@@ -174,7 +174,8 @@ impl Relay {
         let (path, is_read) = (request.uri().path().to_owned(), request.method() == Method::GET);
         if is_read && self.progress.lock().is_plain_read(request.uri()) {
             let response = forward(&self.client, request).await;
-            self.progress.lock().note_request(&path, response.is_err());
+            let is_outage = response.as_ref().map_or(true, |response| is_outage(&path, response.status()));
+            self.progress.lock().note_request(&path, is_outage);
             return response.unwrap_or_else(|error| rejection(StatusCode::BAD_GATEWAY, &error.to_string()));
         }
         let (reply, response) = oneshot::channel();
@@ -183,8 +184,7 @@ impl Relay {
         let response = response.await;
         let response =
             response.unwrap_or_else(|_| rejection(StatusCode::SERVICE_UNAVAILABLE, "the reconciliation has ended"));
-        let status = response.status();
-        self.progress.lock().note_request(&path, status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS);
+        self.progress.lock().note_request(&path, is_outage(&path, response.status()));
         response
     }
 }

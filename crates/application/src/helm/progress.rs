@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use http::StatusCode;
 use keeper::internal::prune::Rules;
 use keeper::internal::removal::Clearance;
 use keeper::internal::removal::links::{Volume, used_secrets, used_volumes};
@@ -133,6 +134,14 @@ impl Progress {
     }
 }
 
+/// Returns whether a response shows an outage. Helm continues without the discovery of an unavailable API group, so that
+/// explains no failure.
+pub(super) fn is_outage(path: &str, status: StatusCode) -> bool {
+    let segments: Vec<&str> = path.split('/').collect();
+    let is_of_objects = matches!(segments[..], ["", "api", _, _, ..] | ["", "apis", _, _, _, ..]);
+    is_of_objects && (status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS)
+}
+
 pub(super) fn is_watch(uri: &http::Uri) -> bool {
     uri.query().is_some_and(|query| query.split('&').any(|it| it == "watch=true"))
 }
@@ -247,6 +256,19 @@ mod tests {
             (&restored, "pending-rollback", "manifest: m, config: {a: 2}", false),
         ] {
             assert_eq!(expected.objection(&revision(status, rest)).is_none(), is_accepted, "{status} {rest}");
+        }
+    }
+
+    #[test]
+    fn an_overloaded_server_is_an_outage_but_a_broken_api_group_is_not() {
+        for (path, code, expected) in [
+            ("/api/v1/namespaces/a/configmaps/settings", 503, true),
+            ("/apis/apps/v1/namespaces/a/deployments/web", 429, true),
+            ("/apis/apps/v1/namespaces/a/deployments/web", 404, false),
+            ("/apis/metrics.k8s.io/v1beta1", 503, false),
+            ("/openapi/v3/apis/metrics.k8s.io/v1beta1", 503, false),
+        ] {
+            assert_eq!(is_outage(path, StatusCode::from_u16(code).unwrap()), expected, "{path} {code}");
         }
     }
 
