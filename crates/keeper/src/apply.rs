@@ -406,7 +406,9 @@ impl Work<'_> {
         if !item.identity.namespace.is_empty() {
             object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
         }
-        let depends_on_live = desired.condition.is_some() || desired.rendered_from.is_some();
+        // A creator that orphans the object removes its provenance, which a sharer must not put back.
+        let shares_provenance = !plan.created && others.created;
+        let depends_on_live = desired.condition.is_some() || desired.rendered_from.is_some() || shares_provenance;
         if let Some(live) = plan.live.filter(|_| depends_on_live || !plan.created) {
             object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
             if depends_on_live {
@@ -552,7 +554,7 @@ impl Work<'_> {
         }
         item.state.ready = Some(true);
         item.state.message = "ConditionNotMet: apply skipped".to_owned();
-        if live.is_some_and(|live| managed::has_keeper_entry(live) && live.label(MANAGED_BY).is_none()) {
+        if !is_ours && live.is_some_and(|live| managed::has_keeper_entry(live) && live.label(MANAGED_BY).is_none()) {
             item.state.message += "; the object was orphaned, and is not protected unless policy.creation is Merge";
         }
         Done { inherited, ..Done::kept(item, 0) }

@@ -190,6 +190,21 @@ async fn a_policy_change_that_meets_a_concurrent_write_is_retried() {
     assert_eq!((outcome.apply_failures, outcome.retry_after), (0, None));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_sharer_does_not_restore_the_provenance_of_an_object_that_has_just_been_orphaned() {
+    let f = Fixture::new().await;
+    let (creator, recorded) = (parent("creator"), Recorded::default());
+    f.run(&creator, &recorded, wanted("{}", Policy { deletion: Deletion::Orphan, ..OWNER }, None)).await;
+    let orphan = Box::pin(async { _ = f.run(&creator, &recorded, vec![]).await });
+    let between = Between::new(&f.client, 1, orphan);
+    let desired = wanted("{}", MERGE, None);
+    let outcome = run(&f.keeper, &between, &parent("sharer"), &Recorded::default(), desired, Extent::Whole).await;
+    assert_eq!(outcome.unwrap().apply_failures, 0);
+    let live = f.live("a").await.unwrap();
+    assert_eq!(live.label("projectcapsule.dev/managed-by"), Some("replications"));
+    assert_eq!(live.label("projectcapsule.dev/created-by"), None);
+}
+
 /// Surroundings without tenants and other declarations.
 struct Empty;
 
