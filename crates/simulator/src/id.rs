@@ -34,6 +34,8 @@ pub const APPLY_SET: &str = "platform";
 
 /// The annotation by which a parent holds data until a user approves its deletion.
 pub const CONFIRM: &str = "prune.stanchion.dev/confirm";
+/// The annotation that limits how many objects a parent prunes at a time.
+pub const MAX_COUNT: &str = "prune.stanchion.dev/max-count";
 /// The annotation by which a user keeps data, whichever parent manages it.
 pub const KEEP: &str = "prune.stanchion.dev/keep";
 
@@ -47,6 +49,8 @@ pub const AUTO_ROLLBACK: &str = "app.stanchion.dev/auto-rollback";
 pub const HOLD: &str = "app.stanchion.dev/hold";
 /// The label that stops the rollouts and the healing of an Application.
 pub const PAUSE: &str = "controller.core.oam.dev/pause";
+/// The annotation by which a workflow waits for the health of a plain object.
+pub const WAIT_FOR_HEALTH: &str = "app.stanchion.dev/wait-for-health";
 /// The annotation of a Pod whose containers never start.
 pub const WAITING: &str = "simulated.stanchion.dev/waiting";
 /// The annotation that lists the events for which a chart's manifest is a hook.
@@ -96,6 +100,9 @@ pub mod marks {
 /// The value that users write into the objects that they edit by hand.
 pub const EDITED: &str = "edited";
 
+/// The name by which a promise refers to any object of a kind in a namespace.
+pub const ANY: &str = "*";
+
 /// An object's name, written as `Kind/namespace/name` or `Kind/name`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
@@ -118,6 +125,12 @@ impl Id {
         Id { kind: owned(&object["kind"]), namespace: owned(&metadata["namespace"]), name: owned(&metadata["name"]) }
     }
 
+    /// Returns the ID in an entry of an inventory or a report, which has no `metadata`.
+    pub fn in_reference(entry: &Value) -> Self {
+        let [kind, namespace, name] = ["/kind", "/namespace", "/name"].map(|field| text(entry, field).to_owned());
+        Id { kind, namespace, name }
+    }
+
     /// Returns the ID of another object in the same namespace.
     pub fn sibling(&self, kind: &str, name: &str) -> Self {
         Id { kind: kind.to_owned(), namespace: self.namespace.clone(), name: name.to_owned() }
@@ -133,6 +146,7 @@ impl Id {
         match self.kind.as_str() {
             "Policy" => "policies".to_owned(),
             "StorageClass" => "storageclasses".to_owned(),
+            "Ingress" => "ingresses".to_owned(),
             kind => format!("{}s", kind.to_lowercase()),
         }
     }
@@ -141,11 +155,12 @@ impl Id {
     pub fn api_version(&self) -> &'static str {
         match self.kind.as_str() {
             "Namespace" | "ConfigMap" | "Secret" | "PersistentVolumeClaim" | "Pod" | "Service" | "Node" => "v1",
-            "ServiceAccount" => "v1",
+            "ServiceAccount" | "ResourceQuota" => "v1",
+            "Ingress" => "networking.k8s.io/v1",
             "HorizontalPodAutoscaler" => "autoscaling/v2",
             "StorageClass" => "storage.k8s.io/v1",
             CRD => "apiextensions.k8s.io/v1",
-            "Database" | "Tuning" => "simulator.test/v1",
+            "Database" | "Tuning" | "Queue" => "simulator.test/v1",
             "Lease" => "coordination.k8s.io/v1",
             "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
             "Job" => "batch/v1",

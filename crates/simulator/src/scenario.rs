@@ -1,4 +1,4 @@
-//! A scenario: everything that decides a run. Any step can be removed, which is how a failure is shrunk.
+//! A scenario: everything that decides a run. Any episode or other step can be removed, which is how a failure is shrunk.
 
 use crate::id::{APPLY_SET, Id};
 use serde::{Deserialize, Serialize};
@@ -98,6 +98,30 @@ pub enum Step {
     Inject(Fault),
     /// Lets time pass. It first releases the request that the previous wait has held.
     Wait(Wait),
+    /// Begins an episode with this name, which lasts until the next one. From here on, only promises state what users expect.
+    Episode(String),
+    Expect(Promise),
+}
+
+/// What the manual promises at one point of an episode.
+///
+/// The name `*` stands for any object of a kind in a namespace. The pattern `null` matches a missing object or field, a map
+/// matches if its fields do, and a list if each of its items matches some item.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Promise {
+    /// An object matches a pattern now.
+    Is(Id, Value),
+    IsNot(Id, Value),
+    /// An object of the member cluster matches a pattern now.
+    InMember(Id, Value),
+    /// No commit makes an object match a pattern, until [`Promise::Lift`] or the next episode.
+    Never(Id, Value),
+    /// Ends every [`Promise::Never`].
+    Lift,
+    /// The server rejects an operation, with a message that contains a text.
+    Rejects(User, Operation, String),
+    /// The last [`Step::Await`] has succeeded, or has not.
+    Succeeds(bool),
 }
 
 /// Where a write is held.
@@ -152,6 +176,8 @@ pub enum Operation {
     },
     /// Sends a merge patch to an object that a controller manages.
     Tamper(Id, Value),
+    /// Makes some objects the owners of the first.
+    Own(Id, Vec<Id>),
     Delete(Id),
     /// Deletes an object with `--cascade=orphan`.
     Orphan(Id),
@@ -165,7 +191,10 @@ pub enum Operation {
     Approve(Id, Choice),
     Expire(Id),
     Restart(Id),
+    Terminate(Id),
     Rollback(Id),
+    /// Rolls an Application back with `--hold`.
+    Hold(Id),
 }
 
 impl Operation {
@@ -175,6 +204,7 @@ impl Operation {
             Operation::Prune { .. } => Id::new("ApplySet", APPLY_SET),
             Operation::Preview(operation) => operation.id(),
             Operation::Tamper(id, _)
+            | Operation::Own(id, _)
             | Operation::Delete(id)
             | Operation::Orphan(id)
             | Operation::Foreground(id)
@@ -182,7 +212,9 @@ impl Operation {
             | Operation::Approve(id, _)
             | Operation::Expire(id)
             | Operation::Restart(id)
-            | Operation::Rollback(id) => id.clone(),
+            | Operation::Terminate(id)
+            | Operation::Rollback(id)
+            | Operation::Hold(id) => id.clone(),
         }
     }
 

@@ -2,9 +2,9 @@
 
 use crate::id::{CLAIM, Id, is_terminating, uid};
 use crate::oracle::convergence::{History, View, view};
-use crate::oracle::{Oracles, Ticket};
+use crate::oracle::{Episode, Oracles, Ticket};
 use crate::outcome::Report;
-use crate::scenario::{Choice, Fault, Operation, Order, Point, Step, User, Wait, variant};
+use crate::scenario::{Choice, Fault, Operation, Order, Point, Promise, Step, User, Wait, variant};
 use crate::state::{Mirror, State};
 use crate::user::{self, Accepted, Terminal};
 use crate::world::World;
@@ -42,6 +42,8 @@ const RESTORE_PACE: Duration = Duration::from_millis(20);
 const RESTORE_ATTEMPTS: usize = 3;
 /// How long after a restore the controllers wait for objects that it may still create.
 const RESTORE_WAIT: Duration = Duration::from_secs(120);
+/// The oracles must read each commit before the store drops it from its history.
+const LONGEST_SLEEP: Duration = Duration::from_secs(240);
 const TRACE_BYTES: u64 = 256 << 20;
 
 /// An object as a user has last applied it.
@@ -56,6 +58,7 @@ pub struct Session {
     pub history: History,
     mirror: Mirror,
     pub oracles: Oracles,
+    episode: Option<Episode>,
     report: Report,
     held: Option<Held>,
     /// The commands that wait. Each returns the revision of the store at which it has succeeded.
@@ -79,6 +82,7 @@ impl Session {
             oracles: Oracles::new(world.scenario.semantics, world.network.report.clone()),
             world,
             history: History::default(),
+            episode: None,
             held: None,
             waits: JoinSet::new(),
             declared: BTreeMap::new(),
@@ -108,6 +112,9 @@ impl Session {
     }
 
     pub async fn execute(&mut self, step: &Step) -> Result<(), Error> {
+        if self.episode.as_mut().is_some_and(|episode| !episode.admits(step)) {
+            return Ok(());
+        }
         match step {
             Step::Do(user, operation) => _ = self.perform(*user, operation).await?,
             Step::Await(user, operation) => self.perform_and_wait(*user, operation).await?,
@@ -123,8 +130,33 @@ impl Session {
                 self.world.inject(fault);
             }
             Step::Wait(wait) => self.wait(*wait).await?,
+            Step::Episode(name) => self.begin_episode(name).await?,
+            Step::Expect(promise) => self.expect(promise).await?,
         }
         self.observe().await
+    }
+
+    async fn begin_episode(&mut self, name: &str) -> Result<(), Error> {
+        self.oracles.drop_model();
+        if self.episode.take().is_some_and(|episode| episode.is_disturbed()) {
+            self.wait(Wait::Recovery).await?;
+        }
+        self.episode = Some(Episode::new(name, self.report.clone()));
+        Ok(())
+    }
+
+    async fn expect(&mut self, promise: &Promise) -> Result<(), Error> {
+        let response = match promise {
+            Promise::Rejects(user, operation, _) => self.attempt(self.world.client(*user), operation).await?.1,
+            _ => Ok(()),
+        };
+        let member = match promise {
+            Promise::InMember(..) => Some(self.member_state().await?.ok_or("no member cluster runs")?),
+            _ => None,
+        };
+        let episode = self.episode.as_mut().ok_or("a promise must be part of an episode")?;
+        episode.check(member.as_ref().unwrap_or(&self.mirror.state), promise, response.err());
+        Ok(())
     }
 
     /// Performs an operation, and returns its result if the server accepted it.
@@ -217,7 +249,9 @@ impl Session {
             Ok(accepted) => accepted,
             Err(error) => {
                 self.report.count(format!("rejected {} {}", variant(operation), id.kind));
-                self.report.note_ineffective(format!("{} {id} was rejected: {error}", variant(operation)));
+                let rejection = format!("{} {id} was rejected: {error}", variant(operation));
+                self.episode.iter_mut().for_each(|episode| episode.note_rejection(&rejection));
+                self.report.note_ineffective(rejection);
                 return None;
             }
         };
@@ -306,6 +340,8 @@ impl Session {
 
     /// Approves every workflow step that waits, until none does.
     pub async fn approve_workflows(&mut self) -> Result<(), Error> {
+        // The promises of an episode do not cover these approvals.
+        self.episode = None;
         // No generated workflow has more gates than this, even if a restart follows the present run.
         for _ in 0..8 {
             let waiting =
@@ -335,7 +371,14 @@ impl Session {
     pub async fn wait(&mut self, wait: Wait) -> Result<(), Error> {
         self.held = None;
         match wait {
-            Wait::Millis(millis) => sleep(Duration::from_millis(millis)).await,
+            Wait::Millis(millis) => {
+                let end = Instant::now() + Duration::from_millis(millis);
+                while Instant::now() + LONGEST_SLEEP < end {
+                    sleep(LONGEST_SLEEP).await;
+                    self.observe().await?;
+                }
+                sleep_until(end).await;
+            }
             Wait::BeforeWrite(nth) => self.hold(Point::BeforeSending, nth, String::new()).await,
             Wait::AfterWrite(nth) => self.hold(Point::BeforeResponding, nth, String::new()).await,
             Wait::Idle => {
@@ -391,17 +434,19 @@ impl Session {
     }
 
     async fn observe(&mut self) -> Result<(), Error> {
-        let Session { mirror, oracles, last_commit, history, waits, .. } = self;
+        let Session { mirror, oracles, episode, last_commit, history, waits, .. } = self;
         mirror
             .catch_up(|state, commit| {
                 *last_commit = (Instant::now(), Some(commit.id.clone()));
                 history.note_commit(state, commit);
                 oracles.commit(state, commit);
+                episode.iter_mut().for_each(|episode| episode.commit(commit));
             })
             .await?;
         while let Some(ended) = waits.try_join_next() {
             let (ticket, success) = ended?;
             oracles.end_wait(&mirror.state, ticket, success);
+            episode.iter_mut().for_each(|episode| episode.end_wait(success.is_some()));
         }
         Ok(())
     }

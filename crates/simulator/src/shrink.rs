@@ -12,14 +12,21 @@ pub fn scenario(failing: &Scenario, signature: &str) -> Result<Scenario, Error> 
     let reached = child::run(failing, Some(signature))?.steps;
     eprintln!("shrinking the first {reached} of the {} steps of seed {}", failing.steps.len(), failing.seed);
     let runs = Cell::new(0);
-    let fails = |steps: &[Step]| {
+    let fails = |units: &[&[Step]]| {
         if runs.replace(runs.get() + 1) >= MAX_RUNS {
             return Ok(false);
         }
-        let outcome = child::run(&failing.with_steps(steps.to_vec()), Some(signature))?;
+        let outcome = child::run(&failing.with_steps(units.concat()), Some(signature))?;
         Ok(outcome.violations.iter().any(|violation| violation.signature == signature))
     };
-    Ok(failing.with_steps(shrink(failing.steps[..reached].to_vec(), fails)?))
+    Ok(failing.with_steps(shrink(units(&failing.steps[..reached]), fails)?.concat()))
+}
+
+/// Returns the parts that can be removed. The promises of an episode hold only after all its earlier steps.
+fn units(steps: &[Step]) -> Vec<&[Step]> {
+    let begins_episode = |step: &Step| matches!(step, Step::Episode(_));
+    let (single, episodes) = steps.split_at(steps.iter().position(begins_episode).unwrap_or(steps.len()));
+    single.chunks(1).chain(episodes.chunk_by(|_, next| !begins_episode(next))).collect()
 }
 
 /// Returns a subsequence of `steps` that still `fails`, and from which no single step can be removed.
@@ -47,6 +54,14 @@ fn shrink<T: Clone>(mut steps: Vec<T>, fails: impl Fn(&[T]) -> Result<bool, Erro
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_episode_is_removed_as_a_whole() {
+        let wait = Step::Wait(crate::scenario::Wait::Idle);
+        let episode = Step::Episode("name".to_owned());
+        let steps = [&wait, &wait, &episode, &wait, &wait, &episode, &wait].map(Step::clone);
+        assert_eq!(Vec::from_iter(units(&steps).iter().map(|unit| unit.len())), [1, 1, 3, 2]);
+    }
 
     #[test]
     fn only_the_steps_of_the_failure_remain() {

@@ -155,7 +155,8 @@ fn print_summary(runs: &[Run], allowed: &[Group]) {
     for (name, count) in &counters {
         println!("{count:8} {name}");
     }
-    for name in decisions::counters().filter(|name| !counters.contains_key(name.as_str())) {
+    let episodes = generate::episode_names().map(|name| format!("episode {name}"));
+    for name in decisions::counters().chain(episodes).filter(|name| !counters.contains_key(name.as_str())) {
         println!("not reached: {name}");
     }
     for ((workload, signature), runs) in violations {

@@ -4,7 +4,7 @@ use crate::Error;
 use crate::id::{APPLY_SET, CLAIM, Id, TRACKING, held, items, text, uid};
 use crate::scenario::{Cascade, Choice, Decision, Operation};
 use crate::waiting::Request;
-use application::internal::operations::{Applications, Seen, summary};
+use application::internal::operations::{Applications, RollbackRequest, Seen, summary};
 use application::multicluster::Connector;
 use application::ops::{FIELD_MANAGER, rollback, workflow};
 use application::tracker::compression::{self, Compression};
@@ -60,6 +60,7 @@ impl Terminal {
             Operation::Sync(object) => _ = apply_as(client, object, GITOPS).await?,
             Operation::Prune { keep, cascade } => self.prune(keep, *cascade, accepted).await?,
             Operation::Tamper(_, patch) => self.patch(&id, patch, &PatchParams::default()).await?,
+            Operation::Own(_, owners) => self.set_owners(&id, owners).await?,
             Operation::Delete(_) => self.delete(&id, seen, Cascade::Background, accepted).await?,
             Operation::Orphan(_) => self.delete(&id, seen, Cascade::Orphan, accepted).await?,
             Operation::Foreground(_) => self.delete(&id, seen, Cascade::Foreground, accepted).await?,
@@ -69,6 +70,11 @@ impl Terminal {
             Operation::Approve(..) => _ = decide(client, &reviewed(&id, &seen), Verdict::Approve, "").await?,
             Operation::Expire(_) => _ = decide(client, &reviewed(&id, &seen), Verdict::Expire, "").await?,
             Operation::Restart(_) => workflow::restart(client, namespace, name).await?,
+            Operation::Terminate(_) => workflow::control(client, namespace, name, workflow::Control::Terminate).await?,
+            Operation::Hold(_) => {
+                let request = RollbackRequest { holds: true, ..RollbackRequest::default() };
+                self.applications().rollback(namespace, name, request).await?;
+            }
             Operation::Rollback(_) => {
                 let rollback::Rollback { revision, application } =
                     rollback::rollback(client, namespace, name, None).await?;
@@ -86,6 +92,17 @@ impl Terminal {
         let patch = Patch::Merge(convert(patch)?);
         api(&self.client, id).await?.patch(&id.namespace, &id.name, &patch, params).await?;
         Ok(())
+    }
+
+    async fn set_owners(&self, id: &Id, owners: &[Id]) -> Result<(), Error> {
+        let mut references = Vec::new();
+        for owner in owners {
+            let live = api(&self.client, owner).await?.get(&owner.namespace, &owner.name).await?;
+            let uid = live.meta_str("uid");
+            references
+                .push(json!({"apiVersion": owner.api_version(), "kind": owner.kind, "name": owner.name, "uid": uid}));
+        }
+        self.patch(id, &json!({"metadata": {"ownerReferences": references}}), &PatchParams::default()).await
     }
 
     /// Deletes the object that the user has seen, and not a successor of the same name.
@@ -135,7 +152,8 @@ impl Terminal {
             self.applications().decide_held(&id.namespace, &id.name, approved, released, None).await?;
             return Ok(());
         }
-        self.patch(id, &json!({"metadata": {"annotations": {key: held.join(",")}}}), &PatchParams::default()).await
+        let uids = [approved, released].concat().join(",");
+        self.patch(id, &json!({"metadata": {"annotations": {key: uids}}}), &PatchParams::default()).await
     }
 
     async fn preview(&self, operation: &Operation) -> Result<Value, Error> {

@@ -1,6 +1,6 @@
 //! The manifests that several workloads use.
 
-use crate::id::{Id, TENANT, WAITING, marks};
+use crate::id::{CRD, CUSTOM_GROUP, HOOK, Id, TENANT, WAITING, marks};
 use serde_json::{Value, json};
 
 /// The size of a claim that has not grown.
@@ -51,6 +51,11 @@ pub fn job(path: &str, seconds: u32) -> Value {
         "spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "job:1"}]},
     });
     object("Job", path, json!({"spec": {"ttlSecondsAfterFinished": 0, "template": template}}))
+}
+
+/// Returns a Job that a chart runs for some events. Helm would miss the result of one with a TTL.
+pub fn hook(name: &str, events: &str) -> Value {
+    annotated(object("Job", name, json!({"spec": {"template": job(name, 1)["spec"]["template"]}})), HOOK, events)
 }
 
 /// Returns a Job that fails at its first attempt.
@@ -112,4 +117,31 @@ pub fn member_cluster() -> Value {
     let labels = json!({"cluster.core.oam.dev/cluster-credential-type": "ServiceAccountToken"});
     let data = json!({"endpoint": "https://member.invalid", "token": "unused"});
     object("Secret", "vela-system/member", json!({"metadata": {"labels": labels}, "stringData": data}))
+}
+
+/// Returns a policy of an Application.
+pub fn policy(name: &str, kind: &str, properties: Value) -> Value {
+    json!({"name": name, "type": kind, "properties": properties})
+}
+
+/// Returns a CRD whose spec has some string fields.
+pub fn custom_kind(kind: &str, fields: &[&str]) -> Value {
+    let plural = format!("{}s", kind.to_lowercase());
+    let properties = Value::from_iter(fields.iter().map(|field| (*field, json!({"type": "string"}))));
+    let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": properties}}});
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}});
+    let names = json!({"kind": kind, "plural": plural});
+    let spec = json!({"group": CUSTOM_GROUP, "scope": "Namespaced", "names": names, "versions": [version]});
+    object(CRD, &format!("{plural}.{CUSTOM_GROUP}"), json!({"spec": spec}))
+}
+
+/// Returns a ClusterRole that allows everything on some resources.
+pub fn cluster_role(name: &str, group: &str, resources: &[&str]) -> Value {
+    object("ClusterRole", name, json!({"rules": [{"apiGroups": [group], "resources": resources, "verbs": ["*"]}]}))
+}
+
+/// Returns the component of a Helm release whose chart renders some manifests.
+pub fn chart(name: &str, objects: Vec<Value>) -> Value {
+    let chart = json!({"source": "https://charts.invalid/objects-1.0.0.tgz"});
+    json!({"name": name, "type": "helmchart", "properties": {"chart": chart, "values": {"objects": objects}}})
 }

@@ -1,20 +1,21 @@
 //! Generates a scenario from a seed. The generator knows what users do and what can fail, and no particular bug.
 //!
-//! An even seed is a [`mixed`] world, and an odd one has one of the [`focused`] workloads.
+//! An even seed is a [`mixed`] world. The odd ones alternate between the [`focused`] workloads and [`episodes`].
 
+mod episodes;
 mod focused;
 pub mod manifests;
 mod mixed;
 mod schedule;
 
 use crate::dice::Dice;
-use crate::scenario::Scenario;
+use crate::scenario::{Operation, Scenario, Step, User};
+pub use episodes::names as episode_names;
 use focused::{WORKLOADS, Workload};
 pub use mixed::Group;
 
 const MIXED: &str = "mixed";
-/// The distance between the slots of two consecutive focused seeds. It has no divisor in common with their number.
-const STRIDE: u64 = 7;
+const EPISODES: &str = "episodes";
 
 /// Seeds that differ by a multiple of this have the same world and users, but other faults, waits and latencies.
 const VARIANT: u64 = 1_000_000_000_000;
@@ -27,19 +28,24 @@ pub struct Generated {
 }
 
 pub fn workload_names() -> Vec<&'static str> {
-    WORKLOADS.iter().map(|workload| workload.name).chain([MIXED]).collect()
+    WORKLOADS.iter().map(|workload| workload.name).chain([MIXED, EPISODES]).collect()
 }
 
 /// Returns the name of a seed's workload.
 pub fn workload_name(seed: u64) -> &'static str {
-    focused_workload(seed).map_or(MIXED, |workload| workload.name)
+    match Kind::of(seed) {
+        Kind::Mixed => MIXED,
+        Kind::Focused(workload) => workload.name,
+        Kind::Episodes { .. } => EPISODES,
+    }
 }
 
 /// Returns the scenario of a seed. A mixed world has a random subset of the `allowed` groups.
 pub fn generate(seed: u64, allowed: &[Group]) -> Generated {
-    let (groups, scenario) = match focused_workload(seed) {
-        Some(workload) => (Vec::new(), focused::scenario(seed, workload)),
-        None => mixed::scenario(seed, allowed),
+    let (groups, scenario) = match Kind::of(seed) {
+        Kind::Mixed => mixed::scenario(seed, allowed),
+        Kind::Focused(workload) => (Vec::new(), focused::scenario(seed, workload)),
+        Kind::Episodes { turn } => (Vec::new(), episodes::scenario(seed, turn)),
     };
     Generated { workload: workload_name(seed), groups, scenario }
 }
@@ -48,23 +54,45 @@ pub fn next_variant(seed: u64) -> u64 {
     seed.wrapping_add(VARIANT)
 }
 
+/// Returns the step in which an administrator applies an object.
+fn applied(manifest: serde_json::Value) -> Step {
+    Step::Do(User::Admin, Operation::Apply(manifest))
+}
+
 /// Returns the dice for the world of a seed, and those for its schedule.
 fn dice(seed: u64) -> (Dice, Dice) {
     (Dice::new(seed % VARIANT), Dice::new(seed).fork())
 }
 
-/// The workloads take turns, so that even a short range of seeds has all of them.
-fn focused_workload(seed: u64) -> Option<&'static Workload> {
-    let slots: Vec<&Workload> = WORKLOADS.iter().flat_map(|it| std::iter::repeat_n(it, it.weight)).collect();
-    let count = slots.len() as u64;
-    let slot = seed % VARIANT / 2 % count * STRIDE % count;
-    (!seed.is_multiple_of(2)).then(|| slots[slot as usize])
+enum Kind {
+    Mixed,
+    Focused(&'static Workload),
+    /// `turn` is the number of earlier seeds of this kind.
+    Episodes {
+        turn: u64,
+    },
+}
+
+impl Kind {
+    /// The workloads take turns, so that even a short range of seeds has all of them.
+    fn of(seed: u64) -> Self {
+        let turn = seed % VARIANT / 4;
+        match seed % 4 {
+            1 => {
+                // The first round has every workload, and the later ones have those with more weight.
+                let rounds = (0..).map(|round| Vec::from_iter(WORKLOADS.iter().filter(|it| it.weight > round)));
+                let slots = Vec::from_iter(rounds.take_while(|round| !round.is_empty()).flatten());
+                Kind::Focused(slots[(turn % slots.len() as u64) as usize])
+            }
+            3 => Kind::Episodes { turn },
+            _ => Kind::Mixed,
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Step;
     use clap::ValueEnum;
     use std::collections::BTreeSet;
 
@@ -82,9 +110,9 @@ mod tests {
     }
 
     #[test]
-    fn any_50_consecutive_seeds_have_every_workload() {
-        for from in [0, 1, 977, u64::MAX - 50] {
-            let names: BTreeSet<&str> = (from..from + 50).map(workload_name).collect();
+    fn any_100_consecutive_seeds_have_every_workload() {
+        for from in [0, 1, 977, u64::MAX - 100] {
+            let names: BTreeSet<&str> = (from..from + 100).map(workload_name).collect();
             assert_eq!(names, BTreeSet::from_iter(workload_names()));
         }
     }

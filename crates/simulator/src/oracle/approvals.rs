@@ -1,7 +1,7 @@
 //! An approval covers only the objects that it named.
 
 use super::{Facts, Invariant};
-use crate::id::{Id, annotation, items, label, marks, text, uid};
+use crate::id::{APPLICATION, Id, annotation, items, label, marks, text, uid};
 use crate::scenario::Operation;
 use crate::state::Commit;
 use crate::user::Accepted;
@@ -21,8 +21,7 @@ impl Invariant for Gates {
         let (name, _hash) = run.split_once(':').unwrap_or((run, ""));
         let application = operation.id();
         for (id, revision) in state.of_kind("ApplicationRevision") {
-            let is_own =
-                id.namespace == application.namespace && label(revision, "app.oam.dev/name") == application.name;
+            let is_own = id.namespace == application.namespace && label(revision, APPLICATION) == application.name;
             if !is_own || id.name != name && revision["metadata"]["annotations"]["app.oam.dev/publishVersion"] != run {
                 continue;
             }

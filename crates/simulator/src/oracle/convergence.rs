@@ -1,7 +1,7 @@
 //! After the faults, a cluster equals a fresh installation of its final specs, apart from history.
 
 use super::limits::number;
-use crate::id::{CLAIM, Id, MANAGED_BY, TENANT, is_terminating, items, label, text};
+use crate::id::{APPLICATION, CLAIM, Id, MANAGED_BY, TENANT, is_terminating, items, label, text};
 use crate::outcome::Report;
 use crate::scenario::Operation;
 use crate::state::{Commit, State};
@@ -96,7 +96,7 @@ pub fn view(state: &State) -> View {
         view.insert(id.clone(), flatten(&json!({"spec": spec, "status": project(node)["status"]}), |_| false));
     }
     for (_, tracker) in state.of_kind("ResourceTracker") {
-        let [namespace, name] = ["app.oam.dev/namespace", "app.oam.dev/name"].map(|key| label(tracker, key).to_owned());
+        let [namespace, name] = ["app.oam.dev/namespace", APPLICATION].map(|key| label(tracker, key).to_owned());
         view.entry(Id { kind: "ResourceTracker".to_owned(), namespace, name }).or_default();
     }
     view

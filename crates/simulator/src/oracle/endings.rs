@@ -2,7 +2,8 @@
 
 use super::declarations::is_paused;
 use super::{Facts, Invariant};
-use crate::id::{CUSTOM_GROUP, condition, is_terminating, items, text};
+use crate::id::{CLAIM, CUSTOM_GROUP, Id, condition, is_terminating, items, text};
+use crate::state::State;
 use serde_json::Value;
 
 pub struct Endings;
@@ -16,7 +17,7 @@ impl Invariant for Endings {
         report.count("checked end of deletions");
         // `keepFor` retains a permit as a record.
         let is_due = |object: &Value| is_terminating(object) && object["status"]["keepUntil"].is_null();
-        for (id, object) in state.all().filter(|(_, object)| is_due(object)) {
+        for (id, object) in state.all().filter(|(id, object)| is_due(object) && !is_mounted(state, id)) {
             let detail = format!("{id} still has the finalizers {}", object["metadata"]["finalizers"]);
             report.violate(format!("stuck: {}", id.kind), detail);
         }
@@ -33,4 +34,10 @@ fn can_delay_deletions(object: &Value) -> bool {
         || is_paused(object)
         || object["spec"]["cordoned"] == true
         || is_terminating(object) && finalizers.any(|it| it.starts_with(CUSTOM_GROUP))
+}
+
+fn is_mounted(state: &State, id: &Id) -> bool {
+    let pods = state.of_kind("Pod").filter(|(pod, it)| pod.namespace == id.namespace && !is_terminating(it));
+    let mut volumes = pods.flat_map(|(_, pod)| items(pod, "/spec/volumes"));
+    id.kind == CLAIM && volumes.any(|volume| volume["persistentVolumeClaim"]["claimName"] == id.name)
 }

@@ -1,4 +1,4 @@
-//! A parent holds only objects that exist and that it no longer declares, and a user's decision ends a hold.
+//! A parent holds only objects that it no longer declares, and a user's decision ends a hold.
 
 use super::declarations::is_ready;
 use super::{Facts, Invariant};

@@ -1,7 +1,7 @@
 //! An Application's Job runs once per version, and once per restart.
 
 use super::{Facts, Invariant};
-use crate::id::{HOOK, Id, annotation, condition, label};
+use crate::id::{APPLICATION, HOOK, Id, annotation, condition, label};
 use crate::scenario::Operation;
 use crate::state::Commit;
 use crate::user::Accepted;
@@ -76,5 +76,5 @@ impl Invariant for Jobs {
 }
 
 fn application_of(id: &Id, job: &serde_json::Value) -> Id {
-    id.sibling("Application", label(job, "app.oam.dev/name"))
+    id.sibling("Application", label(job, APPLICATION))
 }

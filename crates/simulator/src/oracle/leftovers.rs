@@ -23,7 +23,7 @@ impl Invariant for Leftovers {
             }
         }
         let in_trackers: Vec<Id> =
-            state.of_kind("ResourceTracker").flat_map(|(_, it)| tracked(it)).map(|it| entry_id(&it)).collect();
+            state.of_kind("ResourceTracker").flat_map(|(_, it)| tracked(it)).map(|it| Id::in_reference(&it)).collect();
         // A backup has no inventory of a replication or a permit.
         for (id, _) in ledger.entries().filter(|_| !ledger.was_restored) {
             let Some(object) = state.living(id).filter(|_| !ledger.is_doomed(state, id)) else { continue };
@@ -45,13 +45,8 @@ impl Invariant for Leftovers {
 pub fn listings<'a>(state: &'a State, id: &'a Id) -> impl Iterator<Item = (&'a Id, &'a Value)> {
     let kinds = ["GlobalTenantResource", "TenantResource", "ResourcePermit"];
     kinds.into_iter().flat_map(|kind| state.of_kind(kind)).filter_map(|(parent, object)| {
-        Some((parent, items(object, "/status/processedItems").iter().find(|entry| entry_id(entry) == *id)?))
+        Some((parent, items(object, "/status/processedItems").iter().find(|entry| Id::in_reference(entry) == *id)?))
     })
-}
-
-fn entry_id(entry: &Value) -> Id {
-    let [kind, namespace, name] = ["/kind", "/namespace", "/name"].map(|field| text(entry, field).to_owned());
-    Id { kind, namespace, name }
 }
 
 fn is_gone(state: &State, dependent: &Id, owner: &Value) -> bool {

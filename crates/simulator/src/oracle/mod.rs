@@ -1,7 +1,8 @@
 //! The oracles. They see the users' operations and the store's commits, and call none of the code under test.
 //!
 //! [`declarations`] reads the desired state from the specs, and the [`ledger`] tracks it over time. Each other module
-//! states one thing that a user may expect.
+//! states one thing that a user may expect. That model covers only some forms of manifests, so an [`Episode`] brings its own
+//! promises.
 
 mod access;
 mod approvals;
@@ -32,6 +33,7 @@ mod pools;
 mod previews;
 mod probes;
 mod progress;
+mod promises;
 mod pruning;
 mod replicas;
 mod reruns;
@@ -51,6 +53,7 @@ use crate::state::{Commit, State};
 use crate::user::Accepted;
 use ledger::Ledger;
 use probes::Probe;
+pub use promises::Episode;
 use store::Revision;
 pub use waits::Ticket;
 use waits::Waits;
@@ -85,13 +88,15 @@ trait Invariant {
 pub struct Oracles {
     ledger: Ledger,
     invariants: Vec<Box<dyn Invariant>>,
+    /// Whether the model understands every manifest so far.
+    has_model: bool,
     waits: Waits,
     report: Report,
 }
 
 impl Oracles {
     pub fn new(semantics: Semantics, report: Report) -> Self {
-        let invariants: Vec<Box<dyn Invariant>> = vec![
+        let mut invariants: Vec<Box<dyn Invariant>> = vec![
             Box::<data::Data>::default(),
             Box::<marks::Marks>::default(),
             Box::new(health::Health),
@@ -103,7 +108,6 @@ impl Oracles {
             Box::<autoscalers::Autoscalers>::default(),
             Box::<approvals::Gates>::default(),
             Box::<approvals::Permits>::default(),
-            Box::<grants::Grants>::default(),
             Box::<jobs::Jobs>::default(),
             Box::<replicas::Replicas>::default(),
             Box::<nodes::Nodes>::default(),
@@ -116,16 +120,21 @@ impl Oracles {
             Box::new(leftovers::Leftovers),
             Box::new(guards::Guards),
             Box::new(withdrawals::Withdrawals),
-            Box::new(tenants::Tenants),
             Box::new(pools::Pools),
             Box::new(revocations::Revocations),
             Box::new(bindings::Bindings),
             Box::new(isolation::Isolation),
             Box::new(limits::Limits),
-            Box::new(endings::Endings),
-            Box::new(reruns::Reruns),
         ];
-        Oracles { ledger: Ledger::new(semantics), invariants, waits: Waits::default(), report }
+        invariants.extend(independent_of_model());
+        Oracles { ledger: Ledger::new(semantics), invariants, has_model: true, waits: Waits::default(), report }
+    }
+
+    /// Stops checking the invariants that depend on the form of the manifests.
+    pub fn drop_model(&mut self) {
+        if std::mem::take(&mut self.has_model) {
+            self.invariants = independent_of_model();
+        }
     }
 
     pub fn operation(&mut self, state: &State, operation: &Operation, accepted: &Accepted) {
@@ -148,6 +157,7 @@ impl Oracles {
 
     /// Checks a command that has ended. `success` is the revision of the store at which it has reported success.
     pub fn end_wait(&mut self, state: &State, ticket: Ticket, success: Option<Revision>) {
+        let success = success.filter(|_| self.has_model);
         self.waits.end(&Facts { state, ledger: &self.ledger, report: &self.report }, ticket, success);
     }
 
@@ -161,7 +171,9 @@ impl Oracles {
     pub fn recovered(&mut self, state: &State, member: Option<&State>) {
         self.calm(state);
         self.notify(state, |invariant, facts| invariant.recovered(facts));
-        delivery::check(&Facts { state, ledger: &self.ledger, report: &self.report }, member);
+        if self.has_model {
+            delivery::check(&Facts { state, ledger: &self.ledger, report: &self.report }, member);
+        }
     }
 
     /// Notes that the following commits are those of a new cluster, into which a backup is restored.
@@ -175,7 +187,8 @@ impl Oracles {
 
     /// Returns the requests whose response a recovered cluster determines.
     pub fn probes(&self, state: &State) -> Vec<Probe> {
-        probes::all(&Facts { state, ledger: &self.ledger, report: &self.report })
+        let facts = Facts { state, ledger: &self.ledger, report: &self.report };
+        if self.has_model { probes::all(&facts) } else { Vec::new() }
     }
 
     /// Removes what no watch reports, and a resync or a restart therefore changes: the objects that wait for one, and the
@@ -195,4 +208,13 @@ impl Oracles {
             notify(invariant.as_mut(), &facts);
         }
     }
+}
+
+fn independent_of_model() -> Vec<Box<dyn Invariant>> {
+    vec![
+        Box::<grants::Grants>::default(),
+        Box::new(tenants::Tenants),
+        Box::new(endings::Endings),
+        Box::new(reruns::Reruns),
+    ]
 }

@@ -92,10 +92,5 @@ fn has_drift(application: &Value) -> bool {
 
 fn actions(preview: &Value) -> BTreeMap<Id, String> {
     let local = items(preview, "/changes").iter().filter(|change| change["object"]["cluster"] == "local");
-    let action = |change: &Value| {
-        let [kind, namespace, name] =
-            ["/kind", "/namespace", "/name"].map(|key| text(&change["object"], key).to_owned());
-        (Id { kind, namespace, name }, text(change, "/action").to_owned())
-    };
-    local.map(action).collect()
+    local.map(|change| (Id::in_reference(&change["object"]), text(change, "/action").to_owned())).collect()
 }

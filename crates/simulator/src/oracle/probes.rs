@@ -5,8 +5,9 @@ use super::declarations::is_ready;
 use super::delivery::protected;
 use super::leftovers::listings;
 use super::limits::secret_limits;
+use super::promises::matches;
 use crate::generate::manifests::{config_map, object, tenant_namespace};
-use crate::id::{Id, TENANT, is_terminating, items};
+use crate::id::{Id, MANAGED_BY, TENANT, is_terminating, items, label};
 use crate::outcome::Report;
 use crate::scenario::{Operation, User, variant};
 use serde_json::{Value, json};
@@ -28,7 +29,7 @@ impl Probe {
         let Probe { user, operation, is_allowed, rule } = self;
         report.count(format!("checked request: {rule}"));
         let (is_accepted, verdict, message) = match (response, operation) {
-            (Ok(result), Operation::Tamper(_, patch)) if !shows(&result, patch) => (false, "undone", String::new()),
+            (Ok(result), Operation::Tamper(_, patch)) if !matches(&result, patch) => (false, "undone", String::new()),
             (Ok(_), _) => (true, "accepted", String::new()),
             (Err(error), _) => (false, "rejected", format!(": {error}")),
         };
@@ -75,7 +76,8 @@ fn released(&Facts { state, ledger, .. }: &Facts) -> Vec<Probe> {
         listings(state, id).all(|(parent, entry)| {
             let policy = ledger.declarations_of(parent).find(|it| it.id == *id).map(|it| it.item.policy);
             // A parent protects its own orphan without applying it.
-            let is_unwritten = entry["status"]["lastApply"].is_null() && !was_kept;
+            let is_orphan = was_kept || state.get(id).is_some_and(|object| label(object, MANAGED_BY).is_empty());
+            let is_unwritten = entry["status"]["lastApply"].is_null() && !is_orphan;
             is_ready(state, parent) && policy.is_some_and(|policy| !policy.protects || is_unwritten)
         })
     };
@@ -122,9 +124,4 @@ fn quota(&Facts { state, .. }: &Facts, namespace: &str) -> Option<Probe> {
 
 fn is_owner(tenant: &Value, user: User) -> bool {
     items(tenant, "/spec/owners").iter().any(|owner| owner["name"] == user.name())
-}
-
-/// Returns whether an object has the values of a merge patch.
-fn shows(object: &Value, patch: &Value) -> bool {
-    patch.as_object().map_or(object == patch, |fields| fields.iter().all(|(key, value)| shows(&object[key], value)))
 }

@@ -8,7 +8,9 @@ use crate::generate::manifests::CLAIM_SIZE;
 use crate::id::{
     APPLICATION, CLAIM, HOLD, Id, MANAGED_BY, WAITING, annotation, condition, is_terminating, label, marks, text,
 };
+use crate::scenario::{Cascade, Operation};
 use crate::state::Commit;
+use crate::user::Accepted;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -20,17 +22,28 @@ const PARENTS: [&str; 5] = ["Application", "TenantResource", "GlobalTenantResour
 pub struct Progress {
     /// The Applications that have met an obstacle since their last edit. A workflow that has failed does not run again.
     hindered: BTreeSet<Id>,
+    /// The Applications that have left their objects behind. The state does not show those in a member cluster.
+    orphaned: BTreeSet<Id>,
 }
 
 impl Progress {
     fn note_obstacles(&mut self, facts: &Facts, is_affected: impl Fn(&Declaration) -> bool) {
-        let local = facts.ledger.declarations.iter().filter(|it| it.cluster == Cluster::Local);
-        let of_applications = local.filter(|it| it.item.parent.kind == "Application" && is_affected(it));
-        self.hindered.extend(of_applications.filter(|it| is_obstructed(facts, it)).map(|it| it.item.parent.clone()));
+        let is_hindered = |declaration: &&Declaration| match declaration.cluster {
+            Cluster::Local => is_obstructed(facts, declaration),
+            Cluster::Member => self.orphaned.contains(&declaration.item.parent),
+        };
+        let all = facts.ledger.declarations.iter();
+        let of_applications = all.filter(|it| it.item.parent.kind == "Application" && is_affected(it));
+        self.hindered.extend(of_applications.filter(is_hindered).map(|it| it.item.parent.clone()));
     }
 }
 
 impl Invariant for Progress {
+    fn operation(&mut self, _: &Facts, _: &Operation, accepted: &Accepted) {
+        let orphaned = accepted.deleted.iter().filter(|(_, cascade)| *cascade == Cascade::Orphan);
+        self.orphaned.extend(orphaned.map(|(object, _)| Id::of(object)));
+    }
+
     fn commit(&mut self, facts: &Facts, commit: &Commit) {
         let id = &commit.id;
         if id.kind == "Application" && commit.changes("/spec") {

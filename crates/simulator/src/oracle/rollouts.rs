@@ -3,7 +3,7 @@
 
 use super::declarations::{is_paused, is_ready, never_starts};
 use super::{Facts, Invariant};
-use crate::id::{APPLICATION, AUTO_ROLLBACK, EDITED, HOLD, Id, annotation, condition, label, text, uid};
+use crate::id::{APPLICATION, AUTO_ROLLBACK, EDITED, HOLD, Id, annotation, condition, items, label, text, uid};
 use crate::scenario::Semantics;
 use crate::state::{Commit, State};
 use serde_json::Value;
@@ -67,8 +67,7 @@ impl Invariant for Rollouts {
 
 /// Returns whether the spec of an Application has a workload that never starts.
 pub fn has_failing_component(application: &Value) -> bool {
-    let components = application["spec"]["components"].as_array().into_iter().flatten();
-    components.filter_map(|it| it["properties"]["objects"].as_array()).flatten().any(never_starts)
+    items(application, "/spec/components").iter().flat_map(|it| items(it, "/properties/objects")).any(never_starts)
 }
 
 /// Returns whether a user has deployed a version again that the manager has rolled back, which it does only once.

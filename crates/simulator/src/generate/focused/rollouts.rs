@@ -5,12 +5,11 @@ use crate::dice::Dice;
 use crate::generate::manifests::{
     annotated, claim, component, config_map, namespace, never_starting, object, workload,
 };
-use crate::id::{AUTO_ROLLBACK, EDITED, Id, PAUSE, marks};
+use crate::id::{AUTO_ROLLBACK, EDITED, Id, PAUSE, WAIT_FOR_HEALTH, marks};
 use crate::scenario::{Actor, Operation, User};
 use serde_json::{Value, json};
 
 const APPLICATION: &str = "apps/shop";
-const WAIT_FOR_HEALTH: &str = "app.stanchion.dev/wait-for-health";
 
 pub const WORKLOAD: Workload = Workload {
     name: "rollouts",

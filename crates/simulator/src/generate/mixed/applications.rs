@@ -2,13 +2,14 @@
 
 use super::Group::{self, Applications};
 use super::charts;
-use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
+use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage};
 use super::tenants::placed;
+use crate::generate::applied;
 use crate::generate::manifests::{
-    annotated, claim, component, config_map, failing, job, member_cluster, namespace, never_starting, object,
-    stateful_set, workload,
+    annotated, claim, component, config_map, custom_kind, failing, job, member_cluster, namespace, never_starting,
+    object, policy, stateful_set, workload,
 };
-use crate::id::{CLAIM, CONFIRM, CRD, CUSTOM_GROUP, EDITED, Id, KEEP, PUBLISH_VERSION, annotation, items, marks};
+use crate::id::{CLAIM, CONFIRM, CRD, EDITED, Id, KEEP, PUBLISH_VERSION, annotation, items, marks};
 use crate::scenario::{Fault, Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
@@ -415,10 +416,6 @@ fn workload_components(stage: &mut Stage, release: u32) -> Vec<Value> {
     components
 }
 
-fn policy(name: &str, kind: &str, properties: Value) -> Value {
-    json!({"name": name, "type": kind, "properties": properties})
-}
-
 /// Returns the definition of the type `store`, which renders the claim `COMPONENT-SUFFIX`, and a ConfigMap that is named
 /// after its namespace.
 fn definition(namespace: &str, suffix: &str) -> Value {
@@ -432,15 +429,4 @@ fn definition(namespace: &str, suffix: &str) -> Value {
         marks::SUFFIX,
         suffix,
     )
-}
-
-/// Returns a CRD whose spec has some string fields.
-fn custom_kind(kind: &str, fields: &[&str]) -> Value {
-    let plural = format!("{}s", kind.to_lowercase());
-    let properties = Value::from_iter(fields.iter().map(|field| (*field, json!({"type": "string"}))));
-    let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": properties}}});
-    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}});
-    let names = json!({"kind": kind, "plural": plural});
-    let spec = json!({"group": CUSTOM_GROUP, "scope": "Namespaced", "names": names, "versions": [version]});
-    object(CRD, &format!("{plural}.{CUSTOM_GROUP}"), json!({"spec": spec}))
 }

@@ -2,8 +2,8 @@
 
 use super::Group;
 use super::stage::Stage;
-use crate::generate::manifests::{annotated, claim, config_map, failing, job, object, workload};
-use crate::id::{HOOK, RESOURCE_POLICY, marks};
+use crate::generate::manifests::{annotated, chart, claim, config_map, failing, hook, object, workload};
+use crate::id::{RESOURCE_POLICY, marks};
 use serde_json::{Value, json};
 
 pub fn component(stage: &mut Stage, application: &str, release: u32) -> Value {
@@ -17,17 +17,14 @@ pub fn component(stage: &mut Stage, application: &str, release: u32) -> Value {
     }
     objects.extend(stage.dice.percent(20).then(|| annotated(claim(&name("backups")), RESOURCE_POLICY, "keep")));
     if stage.sometimes(Group::Jobs, 60) {
-        objects.push(annotated(hook(stage, &name("hook")), "release", &release.to_string()));
+        objects.push(annotated(any_hook(stage, &name("hook")), "release", &release.to_string()));
     }
-    let chart = json!({"source": "https://charts.invalid/objects-1.0.0.tgz"});
-    json!({"name": name("chart"), "type": "helmchart", "properties": {"chart": chart, "values": {"objects": objects}}})
+    chart(&name("chart"), objects)
 }
 
-fn hook(stage: &mut Stage, name: &str) -> Value {
+fn any_hook(stage: &mut Stage, name: &str) -> Value {
     let events =
         stage.dice.pick(&["pre-install,pre-upgrade", "pre-upgrade,pre-rollback", "post-upgrade", "pre-delete"]);
-    // Helm would miss the result of a Job with a TTL.
-    let hook =
-        annotated(object("Job", name, json!({"spec": {"template": job(name, 1)["spec"]["template"]}})), HOOK, events);
+    let hook = hook(name, events);
     if events.ends_with("upgrade") && stage.sometimes(Group::Failures, 40) { failing(hook) } else { hook }
 }

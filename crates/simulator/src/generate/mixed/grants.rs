@@ -1,7 +1,8 @@
 //! An administrator grants and revokes access with replications that merge, or that wait for another one.
 
 use super::Group::{Grants, Replications};
-use super::stage::{Activity, PLATFORM, ROAMING, Stage, applied};
+use super::stage::{Activity, PLATFORM, ROAMING, Stage};
+use crate::generate::applied;
 use crate::generate::manifests::{annotated, config_map, object, role_binding};
 use crate::id::{Id, marks};
 use crate::scenario::{Operation, Step, User, Wait};

@@ -1,13 +1,12 @@
 //! Users declare what a guard must stop: another user's object, more than their tenant's permissions, or too large a prune.
 
 use super::Group::{Applications, Guards, Permits, Replications};
-use super::stage::{Activity, HOME, PLATFORM, Stage, applied};
+use super::stage::{Activity, HOME, PLATFORM, Stage};
+use crate::generate::applied;
 use crate::generate::manifests::{annotated, component, config_map, object, role_binding};
-use crate::id::{Id, marks};
+use crate::id::{Id, MAX_COUNT, marks};
 use crate::scenario::{Choice, Operation, Step, User, Wait};
 use serde_json::{Value, json};
-
-const MAX_COUNT: &str = "prune.stanchion.dev/max-count";
 
 pub const ACTIVITIES: &[Activity] = &[
     Activity { needs: &[Guards, Applications], weight: 1, turn: |stage| intrude(stage, Parent::Application) },

@@ -67,7 +67,7 @@ impl MixedUsers {
         if stage.has(Group::Applications) {
             steps.extend(applications::set_up(stage));
             if stage.has(Group::Adoptions) && !stage.has(Group::Replications) {
-                steps.extend([Step::Wait(Wait::Idle), stage::applied(replications::adopter())]);
+                steps.extend([Step::Wait(Wait::Idle), super::applied(replications::adopter())]);
             }
         }
         if stage.has(Group::Permits) {

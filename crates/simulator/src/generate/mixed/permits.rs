@@ -1,8 +1,9 @@
 //! An owner requests, approves and ends permits that grant access, lend storage and seed a ConfigMap.
 
 use super::Group;
-use super::stage::{Activity, HOME, ROAMING, Stage, applied};
+use super::stage::{Activity, HOME, ROAMING, Stage};
 use super::tenants::placed;
+use crate::generate::applied;
 use crate::generate::manifests::{annotated, claim, config_map, object, role_binding};
 use crate::id::{EDITED, Id, marks};
 use crate::scenario::{Choice, Fault, Operation, Step, User, Wait};

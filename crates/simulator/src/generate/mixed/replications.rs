@@ -1,7 +1,8 @@
 //! Users edit, rename and delete replications of every scope and policy.
 
 use super::Group;
-use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage, applied};
+use super::stage::{Activity, HOME, PLATFORM, ROAMING, Stage};
+use crate::generate::applied;
 use crate::generate::manifests::{annotated, claim, config_map, object, role_binding, stateful_set, tenant_namespace};
 use crate::id::{CLAIM, CONFIRM, EDITED, Id, marks};
 use crate::scenario::{Operation, Semantics, Step, User, Wait};

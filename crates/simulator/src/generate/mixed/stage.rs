@@ -185,8 +185,3 @@ impl Stage {
         }
     }
 }
-
-/// Returns the step in which an administrator applies an object.
-pub fn applied(manifest: Value) -> Step {
-    Step::Do(User::Admin, Operation::Apply(manifest))
-}

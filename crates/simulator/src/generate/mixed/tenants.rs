@@ -1,8 +1,9 @@
 //! Administrators move, relabel and cordon namespaces and Tenants, and restore the cluster. Owners keep data of their own.
 
 use super::Group;
-use super::stage::{ABROAD, Activity, HOME, PLATFORM, ROAMING, Stage, applied};
-use crate::generate::manifests::{claim, namespace, object, role_binding};
+use super::stage::{ABROAD, Activity, HOME, PLATFORM, ROAMING, Stage};
+use crate::generate::applied;
+use crate::generate::manifests::{claim, cluster_role, namespace, object, role_binding};
 use crate::id::{CLAIM, Id, KEEP, TENANT};
 use crate::scenario::{Operation, Order, Step, User, Wait};
 use serde_json::{Value, json};
@@ -139,8 +140,4 @@ pub fn placed(name: &str, tenant: &str) -> Value {
         labels[TENANT] = tenant.into();
     }
     namespace(name, labels)
-}
-
-fn cluster_role(name: &str, group: &str, resources: &[&str]) -> Value {
-    object("ClusterRole", name, json!({"rules": [{"apiGroups": [group], "resources": resources, "verbs": ["*"]}]}))
 }

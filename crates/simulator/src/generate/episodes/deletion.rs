@@ -1,0 +1,259 @@
+//! The rules of docs/deletion-reference.md for the objects of one parent.
+
+use super::Episode;
+use super::parent::{APPLICATION, Parent, REPLICATION, Removal, with_condition};
+use super::script::{Script, blindness, outage, seconds};
+use crate::generate::applied;
+use crate::generate::manifests::{
+    annotated, claim, config_map, custom_kind, namespace, object, policy, stateful_set, workload,
+};
+use crate::id::{CLAIM, CONFIRM, Id, KEEP, MANAGED_BY, MAX_COUNT, PUBLISH_VERSION};
+use crate::scenario::{Decision, Operation, Step, User};
+use serde_json::{Value, json};
+
+pub const EPISODES: &[Episode] = &[
+    Episode::new("kept-objects", kept_objects),
+    Episode::new("keeping-parent", keeping_parent),
+    Episode::new("used-containers", used_containers),
+    Episode::new("own-contents", own_contents),
+    Episode::new("owned-data", owned_data),
+    Episode::new("held-data", held_data),
+    Episode::new("prune-limits", prune_limits),
+    Episode::new("scale-down", scale_down),
+    Episode::new("needed-secrets", needed_secrets),
+    Episode::new("recorded-policy", recorded_policy),
+    Episode::new("orphan-cascade", orphan_cascade),
+    Episode::new("late-regret", late_regret),
+    Episode::new("withdrawn-fields", withdrawn_fields),
+    Episode::in_tenant("departed-data", departed_data),
+];
+
+fn claims<const COUNT: usize>(script: &Script, names: [&str; COUNT]) -> [Value; COUNT] {
+    names.map(|name| claim(&script.path(name)))
+}
+
+/// Returns the StatefulSet `db`, whose claims are named `state-db-N`.
+fn database(script: &Script, when_deleted: &str, password: Option<&str>) -> Value {
+    let mut set = stateful_set("db", when_deleted, password);
+    set["metadata"]["namespace"] = script.name.into();
+    set
+}
+
+fn password(script: &Script, name: &str) -> Value {
+    object("Secret", &script.path(name), json!({"stringData": {"password": "example"}}))
+}
+
+/// A policy or a mark keeps its object, and no other.
+fn kept_objects(script: &mut Script) {
+    let mut parent = Parent::pick(script);
+    parent.orphans = vec!["orphaned"];
+    let maps = ["plain", "marked"].map(|name| config_map(&script.path(name), json!({"version": "1"})));
+    let sets = [database(script, "Delete", None)];
+    parent.deploy(script, &[&claims(script, ["plain", "marked", "orphaned"])[..], &maps, &sets].concat());
+    for (kind, name) in [(CLAIM, "marked"), (CLAIM, "state-db-0"), ("ConfigMap", "marked")] {
+        script.mark(&script.id(kind, name));
+    }
+    script.stays(&script.id(CLAIM, "orphaned"));
+    parent.withdraw(script);
+    for kind in [CLAIM, "ConfigMap"] {
+        script.expect_existence(&script.id(kind, "plain"), false);
+    }
+    let unmanaged = json!({"metadata": {"labels": {MANAGED_BY: null, crate::id::APPLICATION: null}}});
+    script.expect(&script.id(CLAIM, "orphaned"), unmanaged);
+}
+
+/// The mark on a parent keeps all its data, that of its children, and the Secrets that this needs.
+fn keeping_parent(script: &mut Script) {
+    let mut parent = Parent::pick(script);
+    parent.annotations[KEEP] = "true".into();
+    let child = Parent::new(script, APPLICATION, "child").declaring(&claims(script, ["nested"]));
+    let set = database(script, "Delete", Some("password"));
+    parent.deploy(script, &[claim(&script.path("data")), set, password(script, "password"), child]);
+    for name in ["data", "state-db-0", "nested"] {
+        script.stays(&script.id(CLAIM, name));
+    }
+    if parent.id.kind == APPLICATION {
+        script.stays(&script.id("Secret", "password"));
+    }
+    parent.withdraw(script);
+}
+
+/// A Namespace or a CRD does not take the data of users along, except with its parent under the rules of 0.4.
+fn used_containers(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let [empty, used, marked, noted] = ["empty", "used", "marked", "noted"].map(|it| format!("{}-{it}", script.name));
+    let mut containers = Vec::from([&empty, &used, &marked, &noted].map(|name| namespace(name, json!({}))));
+    containers.push(custom_kind("Database", &["size"]));
+    parent.deploy(script, &containers);
+    let plain = [claim(&format!("{used}/data")), object("Database", &script.path("posts"), json!({}))];
+    let kept = [claim(&format!("{marked}/data")), config_map(&format!("{noted}/notes"), json!({}))];
+    let kept = kept.map(|object| annotated(object, KEEP, "true"));
+    script.prepare([plain.clone(), kept.clone()].concat());
+    kept.iter().for_each(|object| script.stays(&Id::of(object)));
+    let is_spared = parent.withdraw(script) == Removal::Edit || script.is_strict();
+    plain.iter().for_each(|object| script.expect_existence(&Id::of(object), is_spared));
+    script.expect_existence(&Id::new("Namespace", &empty), false);
+}
+
+/// A Namespace stays with the claim that its parent orphans, even if it cannot be released at first.
+fn own_contents(script: &mut Script) {
+    let mut parent = Parent::pick(script);
+    parent.orphans = vec!["data"];
+    let data = claim(&script.second_path("data"));
+    parent.deploy(script, &[namespace(&script.second_namespace(), json!({})), data.clone()]);
+    script.stays(&Id::of(&data));
+    let withdrawal = parent.withdrawal(Removal::pick(script));
+    script.add([outage("namespaces", 4), Step::Do(User::Admin, withdrawal), seconds(5)]);
+}
+
+/// A mark also keeps data from the garbage collector, when a parent deletes its owner.
+fn owned_data(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let mut web = workload("Deployment", "web", "web:1");
+    web["metadata"]["namespace"] = script.name.into();
+    let owners = [web, object("Queue", &script.path("jobs"), json!({}))];
+    let data = claims(script, ["uploads", "messages"]);
+    script.prepare(data.iter().cloned().chain([custom_kind("Queue", &["size"])]));
+    parent.deploy(script, &owners);
+    for (owner, data) in owners.iter().zip(&data) {
+        script.add([Step::Do(User::Admin, Operation::Own(Id::of(data), vec![Id::of(owner)]))]);
+        script.mark(&Id::of(data));
+    }
+    parent.withdraw(script);
+}
+
+/// Data that needs a confirmation stays until a decision names it.
+fn held_data(script: &mut Script) {
+    let mut parent = Parent::pick(script);
+    parent.annotations[CONFIRM] = "true".into();
+    let data = claims(script, ["first", "second"]);
+    let [first, second] = data.each_ref().map(Id::of);
+    parent.deploy(script, &data);
+    script.stays(&second);
+    script.act(User::Admin, parent.withdrawal(Removal::Edit));
+    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+    script.expect_existence(&first, true);
+    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::DeleteOne));
+    script.expect_existence(&first, false);
+    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Release));
+    script.expect_not(&parent.id, with_condition("DeletionHeld", "True"));
+    script.delete(&parent.id);
+}
+
+/// A prune above a limit is held as a whole, even after the limit is removed. One at the limit is not.
+fn prune_limits(script: &mut Script) {
+    let mut parent = Parent::pick(script);
+    let (key, limit) = script.dice.pick(&[(MAX_COUNT, "2"), ("prune.stanchion.dev/max-percent", "50")]);
+    parent.annotations[key] = limit.into();
+    let parts = ["a", "b", "c", "d", "e"].map(|name| config_map(&script.path(name), json!({})));
+    parent.deploy(script, &parts);
+    script.apply(parent.declaring(&parts[..3]));
+    script.expect_existence(&Id::of(&parts[4]), false);
+    parts[..3].iter().for_each(|part| script.stays(&Id::of(part)));
+    script.apply(parent.declaring(&[]));
+    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+    parent.annotations = json!({});
+    script.apply(parent.declaring(&[]));
+    script.lift();
+    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
+    parts.iter().for_each(|part| script.expect_existence(&Id::of(part), false));
+}
+
+/// An update does not scale a marked claim away, whichever version has the policy that deletes it.
+fn scale_down(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let version = |script: &Script, replicas: u32, when_scaled: &str| {
+        let mut set = database(script, "Retain", None);
+        set["spec"]["replicas"] = replicas.into();
+        set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] = when_scaled.into();
+        [set]
+    };
+    let initial = script.dice.pick(&["Retain", "Delete"]);
+    parent.deploy(script, &version(script, 2, initial));
+    script.mark(&script.id(CLAIM, "state-db-1"));
+    for (when_scaled, replicas) in [("Delete", 2), ("Retain", 1)] {
+        script.apply(parent.declaring(&version(script, 1, when_scaled)));
+        script.expect(&script.id("StatefulSet", "db"), json!({"spec": {"replicas": replicas}}));
+    }
+}
+
+/// The Secrets of a component stay with the data that outlives it, even if that has left in an earlier edit.
+fn needed_secrets(script: &mut Script) {
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    parent.orphans = vec!["data"];
+    let secret = password(script, "password");
+    let data = if script.dice.percent(50) { database(script, "Retain", None) } else { claim(&script.path("data")) };
+    parent.deploy(script, &[secret.clone(), data]);
+    script.stays(&Id::of(&secret));
+    if script.dice.percent(70) {
+        script.apply(parent.declaring(&[secret]));
+        script.recover();
+    }
+    script.act(User::Admin, parent.withdrawal(Removal::Edit));
+    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+}
+
+/// A deleted Application keeps what either its spec or its deployed version protects.
+fn recorded_policy(script: &mut Script) {
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    parent.annotations[PUBLISH_VERSION] = "first".into();
+    let data = claims(script, ["deployed", "declared", "plain"]);
+    let keeping = |name: &str| {
+        let rules = json!({"rules": [{"selector": {"resourceNames": [name]}, "strategy": "never"}]});
+        vec![policy("keep", "garbage-collect", rules)]
+    };
+    parent.policies = keeping("deployed");
+    parent.deploy(script, &data);
+    parent.policies = keeping("declared");
+    script.apply(parent.declaring(&data));
+    data[..2].iter().for_each(|claim| script.stays(&Id::of(claim)));
+    script.delete(&parent.id);
+    script.expect_existence(&Id::of(&data[2]), false);
+}
+
+/// `--cascade=orphan` keeps the objects of an Application, even if the manager never sees its finalizer.
+fn orphan_cascade(script: &mut Script) {
+    let parent = Parent::new(script, APPLICATION, "parent");
+    let objects = [claim(&script.path("data")), config_map(&script.path("settings"), json!({}))];
+    if script.dice.percent(25) {
+        parent.deploy(script, &objects[..1]);
+    }
+    parent.deploy(script, &objects);
+    objects.iter().for_each(|object| script.stays(&Id::of(object)));
+    script.add([blindness("applications", 4), Step::Do(User::Admin, Operation::Orphan(parent.id.clone())), seconds(5)]);
+    script.expect_existence(&parent.id, false);
+}
+
+/// A deletion that is retried does not rest on a spec that the user has replaced.
+fn late_regret(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let data = claims(script, ["data"]);
+    parent.deploy(script, &data);
+    script.stays(&Id::of(&data[0]));
+    script.add([outage("persistentvolumeclaims", 20), applied(parent.declaring(&[])), seconds(8)]);
+    script.add([blindness(&parent.id.resource(), 70), applied(parent.declaring(&data)), seconds(70)]);
+}
+
+/// A replication removes only its own fields from an object that it has adopted.
+fn withdrawn_fields(script: &mut Script) {
+    let parent = Parent::new(script, REPLICATION, "parent");
+    let path = script.path("settings");
+    let settings = Id::new("ConfigMap", &path);
+    script.prepare([config_map(&path, json!({"own": "1"}))]);
+    script.stays(&settings);
+    parent.deploy(script, &[config_map(&path, json!({"added": "1"}))]);
+    script.expect(&settings, json!({"data": {"own": "1", "added": "1"}}));
+    parent.withdraw(script);
+    script.expect(&settings, json!({"metadata": {"labels": {MANAGED_BY: null}}, "data": {"own": "1", "added": null}}));
+}
+
+/// An Application outside a tenant orphans its data in a namespace that has left that tenant.
+fn departed_data(script: &mut Script) {
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    parent.id = Id::new(APPLICATION, &format!("default/{}", script.name));
+    let data = claim(&script.second_path("data"));
+    parent.deploy(script, std::slice::from_ref(&data));
+    script.stays(&Id::of(&data));
+    script.apply(namespace(&script.second_namespace(), json!({})));
+    parent.withdraw(script);
+}

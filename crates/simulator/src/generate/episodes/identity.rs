@@ -1,0 +1,163 @@
+//! The rules of docs/confinement-reference.md and docs/trust-reference.md.
+
+use super::Episode;
+use super::parent::{definition, plain_shop, shop, shop_ids, versioned};
+use super::script::Script;
+use crate::generate::manifests::{
+    claim, cluster_role, component, config_map, namespace, object, role_binding, tenant_namespace,
+};
+use crate::id::{CLAIM, EDITED, FORMER_TENANT, Id};
+use crate::scenario::{Operation, User};
+use serde_json::{Value, json};
+
+pub const EPISODES: &[Episode] = &[
+    Episode::in_tenant("trusted-author", trusted_author),
+    Episode::in_tenant("untrusted-definition", untrusted_definition),
+    Episode::in_tenant("former-namespace", former_namespace),
+    Episode::in_tenant("cordoned-cleanup", cordoned_cleanup),
+    Episode::in_tenant("revoked-roles", revoked_roles),
+    Episode::in_tenant("confined-replication", confined_replication),
+    Episode::in_tenant("moved-permit", moved_permit),
+];
+
+const CONFINED: &str = "app.stanchion.dev/confined";
+
+/// Returns a ConfigMap outside the tenant.
+fn outside(script: &Script, version: &str) -> Value {
+    config_map(&format!("default/{}", script.name), json!({"version": version}))
+}
+
+fn reaching_outside(script: &Script, version: &str) -> Value {
+    shop(script, json!({"components": [component("outside", vec![outside(script, version)])]}))
+}
+
+fn as_member(script: &mut Script, manifest: Value) {
+    script.act(User::Member, Operation::Apply(manifest));
+}
+
+/// Lets the member write some of Capsule's kinds.
+fn allow(script: &mut Script, resources: &[&str]) {
+    let role = format!("simulator-{}", script.name);
+    script.prepare([
+        cluster_role(&role, "capsule.clastix.io", resources),
+        role_binding(&script.path("extra"), &role, "alice"),
+    ]);
+}
+
+/// Under the rules of 0.4, an administrator's Application reaches outside until a member edits it, and after a review.
+fn trusted_author(script: &mut Script) {
+    let (application, _) = shop_ids(script);
+    let target = Id::of(&outside(script, "1"));
+    script.apply(reaching_outside(script, "1"));
+    script.expect_existence(&target, !script.is_strict());
+    script.never(&target, json!({"data": {"version": "2"}}));
+    as_member(script, reaching_outside(script, "2"));
+    script.patch(&application, json!({"metadata": {"labels": {CONFINED: null}}}));
+    script.expect(&application, json!({"metadata": {"labels": {CONFINED: "true"}}}));
+    if !script.is_strict() {
+        script.lift();
+        script.patch(&application, json!({"metadata": {"annotations": {"app.stanchion.dev/unconfine": "2"}}}));
+        script.apply(reaching_outside(script, "3"));
+        script.expect_version(&target, "3");
+    }
+}
+
+/// A member's definition does not get the permissions of an administrator's Application.
+fn untrusted_definition(script: &mut Script) {
+    let (_, settings) = shop_ids(script);
+    let using = |script: &Script, note| {
+        shop(script, json!({"components": [{"name": "main", "type": "store"}, versioned("note", note)]}))
+    };
+    let inside = config_map("settings", json!({"version": "1"}));
+    script.stays_missing(&Id::of(&outside(script, "1")));
+    script.prepare([definition(script, std::slice::from_ref(&inside))]);
+    script.apply(using(script, "1"));
+    script.expect_version(&settings, "1");
+    as_member(script, definition(script, &[inside, outside(script, "1")]));
+    script.apply(using(script, "2"));
+}
+
+/// An Application whose namespace has left its tenant keeps its objects, and deploys nothing until it has a tenant again.
+fn former_namespace(script: &mut Script) {
+    let (_, settings) = shop_ids(script);
+    let home = Id::new("Namespace", script.name);
+    as_member(script, plain_shop(script, "1"));
+    script.expect_version(&settings, "1");
+    script.stays(&settings);
+    script.apply(namespace(script.name, json!({})));
+    script.patch(&home, json!({"metadata": {"labels": {FORMER_TENANT: null}}}));
+    script.apply(plain_shop(script, "2"));
+    script.expect_version(&settings, "1");
+    script.expect(&home, json!({"metadata": {"labels": {FORMER_TENANT: "true"}}}));
+    script.apply(tenant_namespace(script.name, script.name));
+    script.apply(plain_shop(script, "3"));
+    script.expect_version(&settings, "3");
+}
+
+/// In a cordon, a deleted Application removes its bindings, and its data waits.
+fn cordoned_cleanup(script: &mut Script) {
+    let (application, _) = shop_ids(script);
+    let data = script.id(CLAIM, "data");
+    let objects = vec![claim("data"), role_binding("visitors", "view", "carol")];
+    as_member(script, shop(script, json!({"components": [component("main", objects)]})));
+    script.expect_existence(&script.id("RoleBinding", "visitors"), true);
+    script.stays(&data);
+    script.apply(script.tenant(json!({"cordoned": true})));
+    script.delete(&application);
+    script.expect_existence(&script.id("RoleBinding", "visitors"), false);
+    script.lift();
+    script.apply(script.tenant(json!({})));
+    script.expect_existence(&data, false);
+}
+
+/// An Application heals only with the owners' roles, but is cleaned up without them.
+fn revoked_roles(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    as_member(script, plain_shop(script, "1"));
+    script.expect_version(&settings, "1");
+    let mut tenant = script.tenant(json!({}));
+    tenant["spec"]["owners"][0]["clusterRoles"] = json!(["view"]);
+    script.apply(tenant);
+    script.recover();
+    script.patch(&settings, json!({"data": {"version": EDITED}}));
+    script.expect_version(&settings, EDITED);
+    script.delete(&application);
+    script.expect_existence(&settings, false);
+}
+
+/// A member's replication creates no binding, and changes no object that a global one protects.
+fn confined_replication(script: &mut Script) {
+    allow(script, &["tenantresources"]);
+    let protected = config_map(&script.path("protected"), json!({"version": "1"}));
+    let spec = json!({"resyncPeriod": "24h", "scope": "None", "resources": [{"rawItems": [protected]}]});
+    script.apply(object("GlobalTenantResource", script.name, json!({"spec": spec})));
+    script.expect_version(&Id::of(&protected), "1");
+    script.never(&Id::of(&protected), json!({"data": {"added": "yes"}}));
+    script.stays_missing(&script.id("RoleBinding", "visitors"));
+    let items = [config_map("protected", json!({"added": "yes"})), role_binding("visitors", "view", "carol")];
+    for item in items {
+        let blocks = json!([{"rawItems": [item], "policy": {"creation": "Merge", "force": true}}]);
+        let path = script.path(&Id::of(&item).name);
+        as_member(
+            script,
+            object("TenantResource", &path, json!({"spec": {"resyncPeriod": "24h", "resources": blocks}})),
+        );
+    }
+    script.expect_existence(&Id::new("ConfigMap", &script.second_path("protected")), true);
+}
+
+/// A permit expires when its namespace moves to another tenant, and leaves its data.
+fn moved_permit(script: &mut Script) {
+    allow(script, &["resourcepermits"]);
+    let next = format!("{}-next", script.name);
+    let targets = [role_binding("access", "edit", "carol"), claim("data")];
+    let spec = json!({"defaultDuration": "24h", "approvals": {"auto": true}, "resources": [{"targets": targets}]});
+    let template = object("GlobalResourcePermitTemplate", script.name, json!({"spec": spec}));
+    script.prepare([template, object("Tenant", &next, json!({"spec": {"owners": [{"kind": "User", "name": "bob"}]}}))]);
+    let spec = json!({"template": {"kind": "GlobalResourcePermitTemplate", "name": script.name}});
+    as_member(script, object("ResourcePermit", &script.path("incident"), json!({"spec": spec})));
+    script.expect_existence(&script.id("RoleBinding", "access"), true);
+    script.stays(&script.id(CLAIM, "data"));
+    script.apply(tenant_namespace(script.name, &next));
+    script.expect_existence(&script.id("RoleBinding", "access"), false);
+}

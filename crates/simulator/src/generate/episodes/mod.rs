@@ -1,0 +1,99 @@
+//! Episodes: short sequences of operations with random details and faults, each with the result that the manual promises.
+//!
+//! They cover the rules whose conditions random users rarely meet, and the features that the oracles' model lacks.
+
+mod builtin;
+mod clusters;
+mod definitions;
+mod deletion;
+mod helm;
+mod identity;
+mod parent;
+mod permits;
+mod policies;
+mod quotas;
+mod replications;
+mod restores;
+mod rollouts;
+mod script;
+mod sharing;
+mod tenants;
+mod workflows;
+
+use crate::scenario::{Actor, Scenario, Semantics, Topology};
+use script::Script;
+
+const PER_SEED: u64 = 8;
+
+/// One rule of the manual, or a few related ones.
+struct Episode {
+    /// Also the name of its namespace and its cluster-scoped objects.
+    name: &'static str,
+    /// Whether its namespaces are in a tenant of the member.
+    is_in_tenant: bool,
+    write: fn(&mut Script),
+}
+
+impl Episode {
+    const fn new(name: &'static str, write: fn(&mut Script)) -> Self {
+        Episode { name, is_in_tenant: false, write }
+    }
+
+    const fn in_tenant(name: &'static str, write: fn(&mut Script)) -> Self {
+        Episode { name, is_in_tenant: true, write }
+    }
+}
+
+/// Returns the episodes that can follow any other.
+fn ordinary() -> impl Iterator<Item = &'static Episode> {
+    let areas = [
+        deletion::EPISODES,
+        sharing::EPISODES,
+        workflows::EPISODES,
+        rollouts::EPISODES,
+        policies::EPISODES,
+        replications::EPISODES,
+        permits::EPISODES,
+        tenants::EPISODES,
+        quotas::EPISODES,
+        identity::EPISODES,
+        definitions::EPISODES,
+        helm::EPISODES,
+        clusters::EPISODES,
+        builtin::EPISODES,
+    ];
+    areas.into_iter().flatten()
+}
+
+pub fn names() -> impl Iterator<Item = &'static str> {
+    ordinary().chain(restores::EPISODES).map(|episode| episode.name)
+}
+
+/// Returns the episodes that follow those of the earlier turns, in a random order.
+pub fn scenario(seed: u64, turn: u64) -> Scenario {
+    let (mut dice, mut schedule) = super::dice(seed);
+    // Episodes wait a lot, and two idle replicas cost four times as much as the manager inside the server.
+    let topology = dice.pick(&[Topology::InServer, Topology::InServer, Topology::Replicas]);
+    let semantics = dice.pick(&[Semantics::V0_4, Semantics::V0_5]);
+    let faults = schedule.pick(&[0, 60, 60]);
+    let ordinary = Vec::from_iter(ordinary());
+    let mut chosen = Vec::from_iter((turn * PER_SEED..).take(PER_SEED as usize).map(|slot| *cyclic(&ordinary, slot)));
+    dice.shuffle(&mut chosen);
+    // A restore comes first, so that the backup has only its own objects.
+    if turn.is_multiple_of(2) {
+        chosen.insert(0, cyclic(restores::EPISODES, turn / 2));
+    }
+    let mut steps = Vec::new();
+    for episode in chosen {
+        let mut script = Script::new(episode.name, semantics, dice.fork(), (schedule.fork(), faults));
+        script.set_up(episode.is_in_tenant);
+        (episode.write)(&mut script);
+        steps.extend(script.finish());
+    }
+    let target = Actor::Manager;
+    Scenario { seed, topology, target, semantics, authenticates: false, has_history: true, ineffective: 0, steps }
+}
+
+fn cyclic<T>(items: &[T], index: u64) -> &T {
+    &items[(index % items.len() as u64) as usize]
+}

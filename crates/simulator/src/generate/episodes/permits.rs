@@ -1,0 +1,190 @@
+//! The rules of docs/permit-reference.md.
+
+use super::Episode;
+use super::parent::with_condition;
+use super::script::{Script, seconds};
+use crate::generate::manifests::{cluster_role, config_map, object, role_binding};
+use crate::id::Id;
+use crate::scenario::{Choice, Operation, Step, User, Wait};
+use serde_json::{Value, json};
+
+pub const EPISODES: &[Episode] = &[
+    Episode::new("replaced-value", replaced_value),
+    Episode::new("overlapping-permits", overlapping_permits),
+    Episode::new("revoked-account", revoked_account),
+    Episode::new("unfinished-activation", unfinished_activation),
+    Episode::new("permit-review", permit_review),
+    Episode::new("early-expiry", early_expiry),
+    Episode::new("deleted-target", deleted_target),
+];
+
+const TEMPLATE: &str = "GlobalResourcePermitTemplate";
+const PERMIT: &str = "ResourcePermit";
+
+/// Returns the template of the permit with a name. It lasts a day unless `spec` has another duration.
+fn template(script: &Script, name: &str, mut spec: Value) -> Value {
+    if spec["defaultDuration"].is_null() {
+        spec["defaultDuration"] = "24h".into();
+    }
+    object(TEMPLATE, &format!("{}-{name}", script.name), json!({"spec": spec}))
+}
+
+fn request(script: &Script, name: &str) -> Value {
+    let template = json!({"kind": TEMPLATE, "name": format!("{}-{name}", script.name)});
+    object(PERMIT, &script.path(name), json!({"spec": {"template": template}}))
+}
+
+fn in_phase(phase: &str) -> Value {
+    json!({"status": {"phase": phase}})
+}
+
+/// Requests a permit that needs no review, and waits until it is active.
+fn activate(script: &mut Script, name: &str, mut spec: Value) -> Id {
+    spec["approvals"] = json!({"auto": true});
+    script.prepare([template(script, name, spec)]);
+    script.apply(request(script, name));
+    let permit = script.id(PERMIT, name);
+    script.expect(&permit, in_phase("Active"));
+    permit
+}
+
+fn end(script: &mut Script, permit: &Id) {
+    let operation = script.dice.pick(&[Operation::Expire, Operation::Expire, Operation::Foreground]);
+    script.act(User::Admin, operation(permit.clone()));
+}
+
+fn access() -> Value {
+    json!({"targets": [role_binding("access", "edit", "carol")]})
+}
+
+/// Creates the ConfigMap `limit` with the version `low`.
+fn limit(script: &mut Script) -> Id {
+    script.prepare([config_map(&script.path("limit"), json!({"version": "low"}))]);
+    script.id("ConfigMap", "limit")
+}
+
+/// Returns the spec of a template that replaces the version of [`limit`].
+fn raise(version: &str) -> Value {
+    let target = config_map("limit", json!({"version": version}));
+    json!({"resources": [{"targets": [target], "policy": {"creation": "Merge", "force": true, "protect": false}}]})
+}
+
+/// The value that returns after a permit is the last one that someone else has set.
+fn replaced_value(script: &mut Script) {
+    let limit = limit(script);
+    script.stays(&limit);
+    let permit = activate(script, "raise", raise("high"));
+    script.expect_version(&limit, "high");
+    script.patch(&limit, json!({"data": {"version": "medium"}}));
+    script.expect_version(&limit, "high");
+    end(script, &permit);
+    script.expect_version(&limit, "medium");
+}
+
+/// A replaced value returns when the last permit that sets it ends.
+fn overlapping_permits(script: &mut Script) {
+    let limit = limit(script);
+    let mut permits = ["first", "second"].map(|name| activate(script, name, raise("high")));
+    script.dice.shuffle(&mut permits);
+    for (permit, version) in permits.iter().zip(["high", "low"]) {
+        end(script, permit);
+        script.expect_version(&limit, version);
+    }
+}
+
+/// The objects of a permit are deleted even if its ServiceAccount has lost its permissions.
+fn revoked_account(script: &mut Script) {
+    let binding =
+        role_binding(&script.path("runner"), "admin", &format!("system:serviceaccount:{}:runner", script.name));
+    script.prepare([object("ServiceAccount", &script.path("runner"), json!({})), binding.clone()]);
+    let account = json!({"name": "runner", "namespace": script.name});
+    let permit = activate(script, "incident", json!({"impersonation": account, "resources": [access()]}));
+    script.expect_existence(&script.id("RoleBinding", "access"), true);
+    script.rejects(User::Admin, Operation::Delete(script.id("ServiceAccount", "runner")), "");
+    script.delete(&Id::of(&binding));
+    end(script, &permit);
+    script.expect_existence(&script.id("RoleBinding", "access"), false);
+}
+
+/// The access of a permit ends at its deadline, even if its activation has stopped halfway.
+fn unfinished_activation(script: &mut Script) {
+    let log = config_map(&script.path("log"), json!({}));
+    let spec = json!({"defaultDuration": "200s", "resources": [access(), {"targets": [log]}]});
+    script.prepare([template(script, "incident", spec)]);
+    script.apply(request(script, "incident"));
+    script.recover();
+    script.prepare([log.clone()]);
+    script.stays(&Id::of(&log));
+    script.act(User::Admin, Operation::Approve(script.id(PERMIT, "incident"), Choice::First));
+    script.add([seconds(200)]);
+    script.expect_existence(&script.id("RoleBinding", "access"), false);
+}
+
+/// Only another approver activates a permit, which gets the objects that were reviewed, and stays as a record.
+fn permit_review(script: &mut Script) {
+    const ROLE: &str = "simulator-permits";
+    let role = cluster_role(ROLE, "capsule.clastix.io", &["resourcepermits", "resourcepermits/status"]);
+    let users = [User::Member, User::Neighbour, User::Operator];
+    let bindings = users.map(|user| role_binding(&script.path(&format!("{user:?}").to_lowercase()), ROLE, user.name()));
+    let approvers = [User::Member, User::Neighbour].map(|user| json!({"kind": "User", "name": user.name()}));
+    let version = |script: &Script, version| {
+        let approvals = json!({"approvers": approvers, "conditions": ["reviewer.name != requester.name"]});
+        let blocks = json!([{"targets": [config_map("note", json!({"version": version}))]}]);
+        template(
+            script,
+            "incident",
+            json!({"maxDuration": "24h", "keepFor": "7d", "approvals": approvals, "resources": blocks}),
+        )
+    };
+    script.prepare(bindings.into_iter().chain([role, version(script, "reviewed")]));
+    let permit = script.id(PERMIT, "incident");
+    let note = script.id("ConfigMap", "note");
+    let approval = Operation::Approve(permit.clone(), Choice::First);
+    let mut too_long = request(script, "incident");
+    too_long["spec"]["duration"] = "25h".into();
+    script.rejects(User::Member, Operation::Apply(too_long), "must be at most");
+    script.stays_missing(&note);
+    script.act(User::Member, Operation::Apply(request(script, "incident")));
+    script.recover();
+    script.rejects(User::Member, Operation::Tamper(permit.clone(), json!({"spec": {"duration": "1h"}})), "immutable");
+    script.rejects(User::Member, approval.clone(), "condition");
+    script.rejects(User::Operator, approval.clone(), "approve");
+    script.apply(version(script, "edited"));
+    script.lift();
+    script.act(User::Neighbour, approval);
+    script.expect_version(&note, "reviewed");
+    script.act(User::Member, Operation::Expire(permit.clone()));
+    script.expect_existence(&note, false);
+    script.expect(&permit, in_phase("Expired"));
+}
+
+/// An expiry is final, wherever it interrupts the activation.
+fn early_expiry(script: &mut Script) {
+    script.prepare([template(script, "incident", json!({"resources": [access()]}))]);
+    let permit = script.id(PERMIT, "incident");
+    for nth in 1..=4 {
+        script.prepare([request(script, "incident")]);
+        script.add([
+            Step::Do(User::Admin, Operation::Approve(permit.clone(), Choice::First)),
+            Step::Wait(Wait::BeforeWrite(nth)),
+            Step::Do(User::Admin, Operation::Expire(permit.clone())),
+            Step::Wait(Wait::Idle),
+        ]);
+        script.expect_existence(&script.id("RoleBinding", "access"), false);
+        script.expect_existence(&permit, false);
+    }
+}
+
+/// A permit heals what it has created, but does not recreate what it has only adopted.
+fn deleted_target(script: &mut Script) {
+    let limit = limit(script);
+    let mut spec = raise("high");
+    spec["resources"][0]["targets"].as_array_mut().into_iter().for_each(|it| it.push(config_map("note", json!({}))));
+    let permit = activate(script, "raise", spec);
+    let note = script.id("ConfigMap", "note");
+    script.delete(&note);
+    script.expect_existence(&note, true);
+    script.delete(&limit);
+    script.expect_existence(&limit, false);
+    script.expect(&permit, with_condition("Ready", "False"));
+}

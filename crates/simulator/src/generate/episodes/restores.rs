@@ -1,0 +1,166 @@
+//! The rules of docs/cluster-restore.md.
+
+use super::Episode;
+use super::parent::{
+    APPLICATION, Parent, deployment_of, in_phase, plain_shop, shop, shop_ids, versioned, with_condition,
+};
+use super::script::Script;
+use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, object, role_binding};
+use crate::id::{CONFIRM, EDITED, FORMER_TENANT, Id, TENANT};
+use crate::scenario::{Choice, Decision, Operation, Order, Step, User};
+use serde_json::json;
+
+pub const EPISODES: &[Episode] = &[
+    Episode::new("restored-workflow", restored_workflow),
+    Episode::new("restored-history", restored_history),
+    Episode::new("restored-hold", restored_hold),
+    Episode::new("restored-data", restored_data),
+    Episode::new("restored-release", restored_release),
+    Episode::new("restored-permit", restored_permit),
+    Episode::in_tenant("restored-pool", restored_pool),
+    Episode::in_tenant("restored-confinement", restored_confinement),
+];
+
+fn restore(script: &mut Script) {
+    let shuffled = Order::Shuffled(script.dice.below(1000).into());
+    let order = script.dice.pick(&[Order::ParentsLast, shuffled, shuffled]);
+    script.add([Step::Restore { order, downtime: 0 }]);
+    script.recover();
+}
+
+/// A restored workflow requests its approval again, and does not repeat a Job that has completed.
+fn restored_workflow(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let components = [component("migration", vec![job("migration", 2)]), versioned("settings", "1")];
+    let steps =
+        json!([deployment_of("migration"), {"name": "approve-settings", "type": "suspend"}, deployment_of("settings")]);
+    let approval = Operation::Approve(application.clone(), Choice::First);
+    script.apply(shop(script, json!({"components": components, "workflow": {"steps": steps}})));
+    script.recover();
+    script.act(User::Admin, approval.clone());
+    script.expect(&application, in_phase("running"));
+    script.stays(&settings);
+    script.stays_missing(&script.id("Job", "migration"));
+    restore(script);
+    script.expect(&application, in_phase("workflowSuspending"));
+    script.act(User::Admin, approval);
+    script.expect(&application, in_phase("running"));
+}
+
+/// A restored Application heals its objects, and rolls back to a saved revision.
+fn restored_history(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    for version in ["1", "2"] {
+        script.apply(plain_shop(script, version));
+        script.expect_version(&settings, version);
+    }
+    script.stays(&settings);
+    restore(script);
+    script.patch(&settings, json!({"data": {"version": EDITED}}));
+    script.expect_version(&settings, "2");
+    script.act(User::Admin, Operation::Rollback(application));
+    script.expect_version(&settings, "1");
+}
+
+/// A restore does not deploy the version that a hold keeps back.
+fn restored_hold(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    for version in ["1", "2"] {
+        script.apply(plain_shop(script, version));
+        script.expect_version(&settings, version);
+    }
+    script.act(User::Admin, Operation::Hold(application));
+    script.expect_version(&settings, "1");
+    script.never(&settings, json!({"data": {"version": "2"}}));
+    restore(script);
+    script.apply(plain_shop(script, "3"));
+    script.expect_version(&settings, "3");
+}
+
+/// Held data stays through a restore, and declared data still goes with its parent.
+fn restored_data(script: &mut Script) {
+    let mut parent = Parent::pick(script);
+    parent.annotations[CONFIRM] = "true".into();
+    let data = ["declared", "held"].map(|name| claim(&script.path(name)));
+    let [declared, held] = data.each_ref().map(Id::of);
+    parent.deploy(script, &data);
+    [&declared, &held].into_iter().for_each(|id| script.stays(id));
+    parent.deploy(script, &data[..1]);
+    restore(script);
+    script.lift();
+    if parent.id.kind == APPLICATION {
+        script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+        script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
+        script.expect_existence(&held, false);
+    }
+    script.delete(&parent.id);
+    script.expect_existence(&declared, false);
+}
+
+/// A restored release keeps its data, and can be upgraded.
+fn restored_release(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let data = claim(&script.path("data"));
+    let version = |script: &Script, version| {
+        let objects = vec![config_map("settings", json!({"version": version})), data.clone()];
+        shop(script, json!({"components": [chart("release", objects)]}))
+    };
+    script.apply(version(script, "1"));
+    script.expect_version(&settings, "1");
+    script.stays(&Id::of(&data));
+    restore(script);
+    script.expect(&application, in_phase("running"));
+    script.apply(version(script, "2"));
+    script.expect_version(&settings, "2");
+}
+
+/// A restored permit loses its access, and leaves its data.
+fn restored_permit(script: &mut Script) {
+    let targets = [role_binding(&script.path("access"), "edit", "carol"), claim(&script.path("data"))];
+    let [access, data] = targets.each_ref().map(Id::of);
+    let spec = json!({"defaultDuration": "24h", "approvals": {"auto": true}, "resources": [{"targets": targets}]});
+    script.prepare([object("GlobalResourcePermitTemplate", script.name, json!({"spec": spec}))]);
+    let spec = json!({"template": {"kind": "GlobalResourcePermitTemplate", "name": script.name}});
+    script.apply(object("ResourcePermit", &script.path("incident"), json!({"spec": spec})));
+    script.expect_existence(&access, true);
+    script.stays(&data);
+    restore(script);
+    script.expect_existence(&access, false);
+    script.expect_existence(&data, true);
+}
+
+/// A granted claim keeps its capacity, whatever the order of the restore.
+fn restored_pool(script: &mut Script) {
+    let selectors = json!([{"matchLabels": {TENANT: script.name}}]);
+    let spec = json!({"selectors": selectors, "quota": {"hard": {"pods": "4"}}, "config": {"defaultsZero": true}});
+    script.apply(object("ResourcePool", script.name, json!({"spec": spec})));
+    let spec = json!({"pool": script.name, "claim": {"pods": "3"}});
+    let claims = [script.second_path("older"), script.path("newer")]
+        .map(|path| object("ResourcePoolClaim", &path, json!({"spec": spec})));
+    claims.iter().for_each(|claim| script.apply(claim.clone()));
+    let expect_grants = |script: &mut Script| {
+        for (claim, is_exhausted) in claims.iter().zip(["False", "True"]) {
+            script.expect(&Id::of(claim), with_condition("Exhausted", is_exhausted));
+        }
+    };
+    expect_grants(script);
+    restore(script);
+    expect_grants(script);
+}
+
+/// A member's Application stays confined, even in a namespace that has left its tenant.
+fn restored_confinement(script: &mut Script) {
+    let outside = config_map(&format!("default/{}", script.name), json!({}));
+    script.stays_missing(&Id::of(&outside));
+    let manifest = shop(script, json!({"components": [component("outside", vec![outside])]}));
+    script.act(User::Member, Operation::Apply(manifest));
+    let has_left = script.dice.percent(50);
+    if has_left {
+        script.apply(namespace(script.name, json!({})));
+    }
+    restore(script);
+    script.expect(
+        &Id::new("Namespace", script.name),
+        json!({"metadata": {"labels": {FORMER_TENANT: has_left.then_some("true")}}}),
+    );
+}

@@ -1,0 +1,145 @@
+//! The rules of docs/application-reference.md for versions, rollbacks and `--wait`.
+
+use super::Episode;
+use super::parent::{
+    APPLICATION, deployment_of, failing_step, in_phase, plain_shop, shop, shop_ids, versioned, with_condition,
+};
+use super::script::{Script, blindness, outage, seconds};
+use crate::generate::applied;
+use crate::generate::manifests::{annotated, claim, component, config_map, never_starting, workload};
+use crate::id::{AUTO_ROLLBACK, HOLD, Id, PUBLISH_VERSION, WAIT_FOR_HEALTH};
+use crate::scenario::{Operation, Promise, Step, User};
+use serde_json::{Value, json};
+
+pub const EPISODES: &[Episode] = &[
+    Episode::new("default-target", default_target),
+    Episode::new("held-rollback", held_rollback),
+    Episode::new("automatic-rollback", automatic_rollback),
+    Episode::new("terminated-rollout", terminated_rollout),
+    Episode::new("unproven-version", unproven_version),
+    Episode::new("published-versions", published_versions),
+    Episode::new("awaited-versions", awaited_versions),
+];
+
+/// Returns a version whose workflow fails after it has applied its ConfigMap.
+fn failed(script: &Script, version: &str) -> Value {
+    let mut manifest = plain_shop(script, version);
+    manifest["spec"]["workflow"] = json!({"steps": [deployment_of("settings"), failing_step()]});
+    manifest
+}
+
+fn web(version: &str) -> Value {
+    workload("Deployment", "web", &format!("web:{version}"))
+}
+
+/// Returns a version with a deadline, whose workflow waits for a Deployment.
+fn guarded(script: &Script, version: &str, web: Value) -> Value {
+    let components = [versioned("settings", version), component("web", vec![annotated(web, WAIT_FOR_HEALTH, "true")])];
+    annotated(shop(script, json!({"components": components})), AUTO_ROLLBACK, "30s")
+}
+
+fn end_hold(script: &mut Script, application: &Id) {
+    script.patch(application, json!({"metadata": {"annotations": {HOLD: null}}}));
+}
+
+/// A rollback returns to the last earlier version that has succeeded.
+fn default_target(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let mut versions =
+        vec![plain_shop(script, "1"), plain_shop(script, "2"), failed(script, "3"), plain_shop(script, "4")];
+    if script.dice.percent(25) {
+        versions.pop();
+    }
+    for version in versions {
+        script.apply(version);
+        script.recover();
+    }
+    script.act(User::Admin, Operation::Rollback(application.clone()));
+    script.expect_version(&settings, "2");
+    script.expect(&application, in_phase("running"));
+}
+
+/// A hold outlasts the same spec, and ends with its annotation or with the next version.
+fn held_rollback(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    for version in ["1", "2"] {
+        script.apply(plain_shop(script, version));
+        script.expect_version(&settings, version);
+    }
+    script.act(User::Admin, Operation::Hold(application.clone()));
+    script.apply(plain_shop(script, "2"));
+    script.expect_version(&settings, "1");
+    script.expect(&application, with_condition("Ready", "False"));
+    if script.dice.percent(70) {
+        end_hold(script, &application);
+        script.expect_version(&settings, "2");
+    }
+    script.apply(plain_shop(script, "3"));
+    script.expect_version(&settings, "3");
+    script.expect(&application, with_condition("Ready", "True"));
+}
+
+/// The manager rolls back a version that misses its deadline, but only once.
+fn automatic_rollback(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    script.apply(guarded(script, "1", web("1")));
+    script.expect(&application, with_condition("Ready", "True"));
+    script.apply(guarded(script, "2", never_starting(web("2"))));
+    script.expect_version(&settings, "1");
+    end_hold(script, &application);
+    script.expect_version(&settings, "2");
+}
+
+/// Terminating the workflow cancels the deadline.
+fn terminated_rollout(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    script.apply(guarded(script, "1", web("1")));
+    script.expect(&application, with_condition("Ready", "True"));
+    script.add([applied(guarded(script, "2", never_starting(web("2")))), seconds(5)]);
+    script.add([Step::Do(User::Admin, Operation::Terminate(application))]);
+    script.expect_version(&settings, "2");
+}
+
+/// With `--semantics 0.5`, the objects of the previous version stay until the next one is healthy.
+fn unproven_version(script: &mut Script) {
+    let old = [claim(&script.path("data")), config_map(&script.path("old"), json!({}))];
+    let version = |script: &Script, objects| shop(script, json!({"components": [component("main", objects)]}));
+    script.apply(version(script, [&old[..], &[web("1")]].concat()));
+    script.expect(&script.id(APPLICATION, "shop"), in_phase("running"));
+    script.apply(version(script, vec![never_starting(web("2"))]));
+    old.iter().for_each(|object| script.expect_existence(&Id::of(object), script.is_strict()));
+    script.apply(version(script, vec![web("3")]));
+    old.iter().for_each(|object| script.expect_existence(&Id::of(object), false));
+}
+
+/// A publish version hides edits, and an earlier one brings its content back, even if no status has shown the later one.
+fn published_versions(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let published = |script: &Script, version, pin| annotated(plain_shop(script, version), PUBLISH_VERSION, pin);
+    script.apply(published(script, "1", "first"));
+    script.expect_version(&settings, "1");
+    script.apply(published(script, "hidden", "first"));
+    script.expect_version(&settings, "1");
+    script.expect(&application, with_condition("EditPinned", "True"));
+    script.add([outage("applications/status", 4), applied(published(script, "2", "second")), seconds(2)]);
+    script.add([applied(published(script, "1", "first")), seconds(3)]);
+    script.expect_version(&settings, "1");
+}
+
+/// `--wait` succeeds for a version that runs, and not for one that fails or that another edit replaces.
+fn awaited_versions(script: &mut Script) {
+    let awaited = |manifest| Step::Await(User::Admin, Operation::Apply(manifest));
+    let replaced =
+        vec![blindness("applications", 2), awaited(plain_shop(script, "3")), applied(plain_shop(script, "4"))];
+    let mut cases = [
+        (vec![awaited(plain_shop(script, "1"))], true),
+        (vec![awaited(failed(script, "2"))], false),
+        (replaced, false),
+    ];
+    script.dice.shuffle(&mut cases);
+    for (steps, succeeds) in cases {
+        script.add(steps.into_iter().chain([seconds(5)]));
+        script.recover();
+        script.promise(Promise::Succeeds(succeeds));
+    }
+}
