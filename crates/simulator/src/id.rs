@@ -12,6 +12,9 @@ pub const TENANT: &str = "capsule.clastix.io/tenant";
 /// The label of a namespace that has left its tenant.
 pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
 
+/// The label of a namespace in which a tenant may not write.
+pub const CORDONED: &str = "projectcapsule.dev/cordoned";
+
 /// The label of an object that a Tenant, a replication or a permit manages.
 pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
 
@@ -62,6 +65,8 @@ pub const CLAIM: &str = "PersistentVolumeClaim";
 pub const CRD: &str = "CustomResourceDefinition";
 /// The API group of the custom resources that users create.
 pub const CUSTOM_GROUP: &str = "simulator.test";
+/// The finalizer of a third party's operator.
+pub const FINALIZER: &str = "simulator.test/operator";
 
 /// The annotations by which a manifest states its purpose to the oracles. The product ignores them.
 pub mod marks {
@@ -100,7 +105,7 @@ pub mod marks {
 /// The value that users write into the objects that they edit by hand.
 pub const EDITED: &str = "edited";
 
-/// The name by which a promise refers to any object of a kind in a namespace.
+/// The name by which a promise or a merge patch refers to every object of a kind in a namespace.
 pub const ANY: &str = "*";
 
 /// An object's name, written as `Kind/namespace/name` or `Kind/name`.
@@ -145,6 +150,7 @@ impl Id {
     pub fn resource(&self) -> String {
         match self.kind.as_str() {
             "Policy" => "policies".to_owned(),
+            "NetworkPolicy" => "networkpolicies".to_owned(),
             "StorageClass" => "storageclasses".to_owned(),
             "Ingress" => "ingresses".to_owned(),
             kind => format!("{}s", kind.to_lowercase()),
@@ -155,8 +161,8 @@ impl Id {
     pub fn api_version(&self) -> &'static str {
         match self.kind.as_str() {
             "Namespace" | "ConfigMap" | "Secret" | "PersistentVolumeClaim" | "Pod" | "Service" | "Node" => "v1",
-            "ServiceAccount" | "ResourceQuota" => "v1",
-            "Ingress" => "networking.k8s.io/v1",
+            "ServiceAccount" | "ResourceQuota" | "PersistentVolume" => "v1",
+            "Ingress" | "NetworkPolicy" => "networking.k8s.io/v1",
             "HorizontalPodAutoscaler" => "autoscaling/v2",
             "StorageClass" => "storage.k8s.io/v1",
             CRD => "apiextensions.k8s.io/v1",

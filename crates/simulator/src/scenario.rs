@@ -174,7 +174,7 @@ pub enum Operation {
         keep: Vec<Id>,
         cascade: Cascade,
     },
-    /// Sends a merge patch to an object that a controller manages.
+    /// Sends a merge patch to an object, or with the name `*` to all of its kind in the namespace.
     Tamper(Id, Value),
     /// Makes some objects the owners of the first.
     Own(Id, Vec<Id>),

@@ -1,7 +1,7 @@
 //! Performs a user's operations, with the same functions as the command line.
 
 use crate::Error;
-use crate::id::{APPLY_SET, CLAIM, Id, TRACKING, held, items, text, uid};
+use crate::id::{ANY, APPLY_SET, CLAIM, Id, TRACKING, held, items, text, uid};
 use crate::scenario::{Cascade, Choice, Decision, Operation};
 use crate::waiting::Request;
 use application::internal::operations::{Applications, RollbackRequest, Seen, summary};
@@ -59,6 +59,7 @@ impl Terminal {
             }
             Operation::Sync(object) => _ = apply_as(client, object, GITOPS).await?,
             Operation::Prune { keep, cascade } => self.prune(keep, *cascade, accepted).await?,
+            Operation::Tamper(_, patch) if name == ANY => self.patch_all(&id, patch).await?,
             Operation::Tamper(_, patch) => self.patch(&id, patch, &PatchParams::default()).await?,
             Operation::Own(_, owners) => self.set_owners(&id, owners).await?,
             Operation::Delete(_) => self.delete(&id, seen, Cascade::Background, accepted).await?,
@@ -91,6 +92,13 @@ impl Terminal {
     async fn patch(&self, id: &Id, patch: &Value, params: &PatchParams) -> Result<(), Error> {
         let patch = Patch::Merge(convert(patch)?);
         api(&self.client, id).await?.patch(&id.namespace, &id.name, &patch, params).await?;
+        Ok(())
+    }
+
+    async fn patch_all(&self, id: &Id, patch: &Value) -> Result<(), Error> {
+        for object in api(&self.client, id).await?.list(&id.namespace, &ListParams::default()).await?.items {
+            self.patch(&id.sibling(&id.kind, object.name()), patch, &PatchParams::default()).await?;
+        }
         Ok(())
     }
 

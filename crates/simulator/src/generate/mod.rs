@@ -102,7 +102,7 @@ mod tests {
             Step::Together(operations) => operations.len(),
             step => matches!(step, Step::Do(..) | Step::Race(..) | Step::Await(..)).into(),
         };
-        for seed in 0..50 {
+        for seed in 0..64 {
             let scenario = generate(seed, Group::value_variants()).scenario;
             assert!(scenario.steps.iter().map(operations).sum::<usize>() >= 20);
             assert_eq!(serde_json::from_str::<Scenario>(&scenario.to_text()).unwrap(), scenario);
@@ -115,6 +115,20 @@ mod tests {
             let names: BTreeSet<&str> = (from..from + 100).map(workload_name).collect();
             assert_eq!(names, BTreeSet::from_iter(workload_names()));
         }
+    }
+
+    #[test]
+    fn the_first_64_seeds_have_every_episode_and_each_makes_a_promise() {
+        let mut promising = BTreeSet::new();
+        let mut current = String::new();
+        for step in (0..64).flat_map(|seed| generate(seed, &[]).scenario.steps) {
+            match step {
+                Step::Episode(name) => current = name,
+                Step::Expect(_) => _ = promising.insert(current.clone()),
+                _ => {}
+            }
+        }
+        assert_eq!(promising.len(), episode_names().count());
     }
 
     #[test]

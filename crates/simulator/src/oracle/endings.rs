@@ -2,7 +2,7 @@
 
 use super::declarations::is_paused;
 use super::{Facts, Invariant};
-use crate::id::{CLAIM, CUSTOM_GROUP, Id, condition, is_terminating, items, text};
+use crate::id::{CLAIM, CORDONED, CUSTOM_GROUP, Id, condition, is_terminating, items, label, text};
 use crate::state::State;
 use serde_json::Value;
 
@@ -33,6 +33,7 @@ fn can_delay_deletions(object: &Value) -> bool {
     is_failing
         || is_paused(object)
         || object["spec"]["cordoned"] == true
+        || label(object, CORDONED) == "true"
         || is_terminating(object) && finalizers.any(|it| it.starts_with(CUSTOM_GROUP))
 }
 

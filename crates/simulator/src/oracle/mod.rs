@@ -120,6 +120,7 @@ impl Oracles {
             Box::new(leftovers::Leftovers),
             Box::new(guards::Guards),
             Box::new(withdrawals::Withdrawals),
+            Box::new(tenants::Tenants),
             Box::new(pools::Pools),
             Box::new(revocations::Revocations),
             Box::new(bindings::Bindings),
@@ -211,10 +212,5 @@ impl Oracles {
 }
 
 fn independent_of_model() -> Vec<Box<dyn Invariant>> {
-    vec![
-        Box::<grants::Grants>::default(),
-        Box::new(tenants::Tenants),
-        Box::new(endings::Endings),
-        Box::new(reruns::Reruns),
-    ]
+    vec![Box::<grants::Grants>::default(), Box::new(endings::Endings), Box::new(reruns::Reruns)]
 }

@@ -66,7 +66,7 @@ impl Episode {
         }
     }
 
-    /// Checks a promise against the state of its cluster. `rejection` is the server's response to its operation, if it has one.
+    /// Checks a promise against the state of its cluster, and against the rejection of its operation.
     pub fn check(&mut self, state: &State, promise: &Promise, rejection: Option<Error>) {
         self.report.count(format!("episode {}", self.name));
         match promise {
@@ -112,7 +112,7 @@ fn names(subject: &Id, id: &Id) -> bool {
     subject.kind == id.kind && subject.namespace == id.namespace && [ANY, &id.name].contains(&subject.name.as_str())
 }
 
-/// Returns whether a state has an object that matches a pattern. One that is being deleted is neither present nor missing.
+/// Returns whether some object matches a pattern. One that is being deleted is neither present nor missing.
 fn is_shown(state: &State, subject: &Id, pattern: &Value) -> bool {
     let mut objects = state.of_kind(&subject.kind).filter(|(id, _)| names(subject, id)).map(|(_, object)| object);
     match pattern {

@@ -1,9 +1,7 @@
 //! Each namespace of a Tenant has its limits, policies and labels.
 
 use super::{Facts, Invariant};
-use crate::id::{Id, MANAGED_BY, is_terminating, items, label};
-
-const CORDONED: &str = "projectcapsule.dev/cordoned";
+use crate::id::{CORDONED, Id, MANAGED_BY, is_terminating, items, label};
 
 pub struct Tenants;
 

@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::with_condition;
 use super::script::Script;
 use crate::generate::manifests::{claim, config_map, failing, job, never_starting, object, stateful_set, workload};
-use crate::id::{ANY, CLAIM, Id};
+use crate::id::{ANY, CLAIM, FINALIZER, Id};
 use crate::scenario::{Operation, Step, User};
 use serde_json::json;
 
@@ -34,20 +34,20 @@ fn several_owners(script: &mut Script) {
 
 /// Each policy of a StatefulSet decides about the claims on its own occasion.
 fn claim_retention(script: &mut Script) {
-    let [when_deleted, when_scaled] = [(); 2].map(|()| script.dice.pick(&["Retain", "Delete"]));
-    let mut set = stateful_set("db", when_deleted, None);
-    set["metadata"]["namespace"] = script.name.into();
-    set["spec"]["replicas"] = 2.into();
-    set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] = when_scaled.into();
-    let id = Id::of(&set);
-    let [first, second] = ["state-db-0", "state-db-1"].map(|name| script.id(CLAIM, name));
-    script.apply(set);
-    script.expect_existence(&second, true);
-    script.patch(&id, json!({"spec": {"replicas": 1}}));
-    script.expect_existence(&first, true);
-    script.expect_existence(&second, when_scaled == "Retain");
-    script.delete(&id);
-    script.expect_existence(&first, when_deleted == "Retain");
+    for (name, when_deleted, when_scaled) in [("lasting", "Retain", "Delete"), ("elastic", "Delete", "Retain")] {
+        let mut set = script.placed(stateful_set(name, when_deleted, None));
+        set["spec"]["replicas"] = 2.into();
+        set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] = when_scaled.into();
+        let id = Id::of(&set);
+        let [first, second] = [0, 1].map(|ordinal| script.id(CLAIM, &format!("state-{name}-{ordinal}")));
+        script.apply(set);
+        script.expect_existence(&second, true);
+        script.patch(&id, json!({"spec": {"replicas": 1}}));
+        script.expect_existence(&first, true);
+        script.expect_existence(&second, when_scaled == "Retain");
+        script.delete(&id);
+        script.expect_existence(&first, when_deleted == "Retain");
+    }
 }
 
 /// A deleted claim remains until no Pod mounts it.
@@ -65,11 +65,7 @@ fn mounted_claim(script: &mut Script) {
 
 /// The old Pod of a Deployment serves until a new one is ready.
 fn rolling_update(script: &mut Script) {
-    let version = |script: &Script, image| {
-        let mut web = workload("Deployment", "web", image);
-        web["metadata"]["namespace"] = script.name.into();
-        web
-    };
+    let version = |script: &Script, image| script.placed(workload("Deployment", "web", image));
     let running = |image| json!({"spec": {"containers": [{"image": image}]}, "status": {"phase": "Running"}});
     let pods = script.id("Pod", ANY);
     let slices = script.id("EndpointSlice", ANY);
@@ -109,8 +105,7 @@ fn job_retries(script: &mut Script) {
 
 /// A namespace takes its objects along, but waits for their finalizers.
 fn namespace_deletion(script: &mut Script) {
-    let guarded =
-        object("ConfigMap", &script.path("guarded"), json!({"metadata": {"finalizers": ["simulator.test/operator"]}}));
+    let guarded = object("ConfigMap", &script.path("guarded"), json!({"metadata": {"finalizers": [FINALIZER]}}));
     let namespace = Id::new("Namespace", script.name);
     script.prepare([guarded.clone(), claim(&script.path("data"))]);
     script.delete(&namespace);

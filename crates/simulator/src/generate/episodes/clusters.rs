@@ -80,7 +80,7 @@ fn unreachable_cluster(script: &mut Script) {
 /// A tenant reaches only the clusters that an administrator has allowed.
 fn forbidden_cluster(script: &mut Script) {
     join(script, script.name);
-    script.act(User::Member, Operation::Apply(spread(script, "1")));
+    script.apply_as_member(spread(script, "1"));
     expect_remote(script, "ConfigMap", Value::Null);
     script.delete(&script.id(APPLICATION, "shop"));
     script.expect_existence(&script.id(APPLICATION, "shop"), false);

@@ -23,7 +23,8 @@ fn user_of_store(script: &Script, note: &str) -> Value {
     shop(script, json!({"components": [{"name": "main", "type": "store"}, versioned("note", note)]}))
 }
 
-/// A changed definition takes effect with the next version, which holds the data that it drops. A rollback uses the earlier one.
+/// A changed definition takes effect with the next version, which holds the data that it drops. A rollback uses the
+/// earlier definition.
 fn changed_definition(script: &mut Script) {
     let (application, settings) = shop_ids(script);
     script.prepare([store(script, "1")]);

@@ -1,14 +1,12 @@
 //! The rules of docs/deletion-reference.md for the objects of one parent.
 
 use super::Episode;
-use super::parent::{APPLICATION, Parent, REPLICATION, Removal, with_condition};
+use super::parent::{APPLICATION, Parent, REPLICATION, Removal, database, with_condition};
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{
-    annotated, claim, config_map, custom_kind, namespace, object, policy, stateful_set, workload,
-};
-use crate::id::{CLAIM, CONFIRM, Id, KEEP, MANAGED_BY, MAX_COUNT, PUBLISH_VERSION};
-use crate::scenario::{Decision, Operation, Step, User};
+use crate::generate::manifests::{annotated, claim, config_map, custom_kind, namespace, object, policy, workload};
+use crate::id::{self, CLAIM, CONFIRM, Id, KEEP, MANAGED_BY, MAX_COUNT, PUBLISH_VERSION};
+use crate::scenario::{Decision, Operation, Promise, Step, User};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
@@ -19,24 +17,20 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("owned-data", owned_data),
     Episode::new("held-data", held_data),
     Episode::new("prune-limits", prune_limits),
-    Episode::new("scale-down", scale_down),
     Episode::new("needed-secrets", needed_secrets),
     Episode::new("recorded-policy", recorded_policy),
     Episode::new("orphan-cascade", orphan_cascade),
     Episode::new("late-regret", late_regret),
     Episode::new("withdrawn-fields", withdrawn_fields),
     Episode::in_tenant("departed-data", departed_data),
+    Episode::new("wanted-contents", wanted_contents),
+    Episode::new("replaced-objects", replaced_objects),
+    Episode::new("used-claim", used_claim),
+    Episode::new("invalid-policy", invalid_policy),
 ];
 
 fn claims<const COUNT: usize>(script: &Script, names: [&str; COUNT]) -> [Value; COUNT] {
     names.map(|name| claim(&script.path(name)))
-}
-
-/// Returns the StatefulSet `db`, whose claims are named `state-db-N`.
-fn database(script: &Script, when_deleted: &str, password: Option<&str>) -> Value {
-    let mut set = stateful_set("db", when_deleted, password);
-    set["metadata"]["namespace"] = script.name.into();
-    set
 }
 
 fn password(script: &Script, name: &str) -> Value {
@@ -58,7 +52,7 @@ fn kept_objects(script: &mut Script) {
     for kind in [CLAIM, "ConfigMap"] {
         script.expect_existence(&script.id(kind, "plain"), false);
     }
-    let unmanaged = json!({"metadata": {"labels": {MANAGED_BY: null, crate::id::APPLICATION: null}}});
+    let unmanaged = json!({"metadata": {"labels": {MANAGED_BY: null, id::APPLICATION: null}}});
     script.expect(&script.id(CLAIM, "orphaned"), unmanaged);
 }
 
@@ -109,9 +103,8 @@ fn own_contents(script: &mut Script) {
 /// A mark also keeps data from the garbage collector, when a parent deletes its owner.
 fn owned_data(script: &mut Script) {
     let parent = Parent::pick(script);
-    let mut web = workload("Deployment", "web", "web:1");
-    web["metadata"]["namespace"] = script.name.into();
-    let owners = [web, object("Queue", &script.path("jobs"), json!({}))];
+    let owners =
+        [script.placed(workload("Deployment", "web", "web:1")), object("Queue", &script.path("jobs"), json!({}))];
     let data = claims(script, ["uploads", "messages"]);
     script.prepare(data.iter().cloned().chain([custom_kind("Queue", &["size"])]));
     parent.deploy(script, &owners);
@@ -159,24 +152,6 @@ fn prune_limits(script: &mut Script) {
     parts.iter().for_each(|part| script.expect_existence(&Id::of(part), false));
 }
 
-/// An update does not scale a marked claim away, whichever version has the policy that deletes it.
-fn scale_down(script: &mut Script) {
-    let parent = Parent::pick(script);
-    let version = |script: &Script, replicas: u32, when_scaled: &str| {
-        let mut set = database(script, "Retain", None);
-        set["spec"]["replicas"] = replicas.into();
-        set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] = when_scaled.into();
-        [set]
-    };
-    let initial = script.dice.pick(&["Retain", "Delete"]);
-    parent.deploy(script, &version(script, 2, initial));
-    script.mark(&script.id(CLAIM, "state-db-1"));
-    for (when_scaled, replicas) in [("Delete", 2), ("Retain", 1)] {
-        script.apply(parent.declaring(&version(script, 1, when_scaled)));
-        script.expect(&script.id("StatefulSet", "db"), json!({"spec": {"replicas": replicas}}));
-    }
-}
-
 /// The Secrets of a component stay with the data that outlives it, even if that has left in an earlier edit.
 fn needed_secrets(script: &mut Script) {
     let mut parent = Parent::new(script, APPLICATION, "parent");
@@ -197,18 +172,17 @@ fn needed_secrets(script: &mut Script) {
 fn recorded_policy(script: &mut Script) {
     let mut parent = Parent::new(script, APPLICATION, "parent");
     parent.annotations[PUBLISH_VERSION] = "first".into();
-    let data = claims(script, ["deployed", "declared", "plain"]);
-    let keeping = |name: &str| {
-        let rules = json!({"rules": [{"selector": {"resourceNames": [name]}, "strategy": "never"}]});
-        vec![policy("keep", "garbage-collect", rules)]
-    };
-    parent.policies = keeping("deployed");
+    let data = claims(script, ["plain", "never-collected", "orphaned", "declared"]);
+    let rules = json!({"rules": [{"selector": {"resourceNames": ["never-collected"]}, "strategy": "never"}]});
+    parent.policies = vec![policy("keep", "garbage-collect", rules)];
+    parent.orphans = vec!["orphaned"];
     parent.deploy(script, &data);
-    parent.policies = keeping("declared");
+    parent.policies.clear();
+    parent.orphans = vec!["declared"];
     script.apply(parent.declaring(&data));
-    data[..2].iter().for_each(|claim| script.stays(&Id::of(claim)));
+    data[1..].iter().for_each(|claim| script.stays(&Id::of(claim)));
     script.delete(&parent.id);
-    script.expect_existence(&Id::of(&data[2]), false);
+    script.expect_existence(&Id::of(&data[0]), false);
 }
 
 /// `--cascade=orphan` keeps the objects of an Application, even if the manager never sees its finalizer.
@@ -256,4 +230,65 @@ fn departed_data(script: &mut Script) {
     script.stays(&Id::of(&data));
     script.apply(namespace(&script.second_namespace(), json!({})));
     parent.withdraw(script);
+}
+
+/// No approval deletes a Namespace in which its parent still wants an object.
+fn wanted_contents(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let objects =
+        [config_map(&script.second_path("settings"), json!({})), namespace(&script.second_namespace(), json!({}))];
+    parent.deploy(script, &objects);
+    objects.iter().for_each(|object| script.stays(&Id::of(object)));
+    parent.deploy(script, &objects[..1]);
+    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
+}
+
+/// A parent leaves the objects alone that a user or another Application has put in the place of its own.
+fn replaced_objects(script: &mut Script) {
+    for (kind, name) in [(APPLICATION, "application"), (REPLICATION, "replication")] {
+        let parent = Parent::new(script, kind, name);
+        let mut objects = [config_map(&script.path(name), json!({})), claim(&script.path(name))];
+        parent.deploy(script, &objects);
+        objects[1]["metadata"]["labels"] = json!({id::APPLICATION: "other", "app.oam.dev/namespace": script.name});
+        for id in objects.iter().map(Id::of) {
+            script.add([blindness(&id.resource(), 8), Step::Do(User::Admin, Operation::Delete(id))]);
+        }
+        script.add([seconds(1)].into_iter().chain(objects.iter().cloned().map(applied)));
+        objects.iter().for_each(|object| script.stays(&Id::of(object)));
+        let withdrawal = parent.withdrawal(Removal::pick(script));
+        script.add([Step::Do(User::Admin, withdrawal), seconds(8)]);
+        script.recover();
+    }
+}
+
+/// With `--semantics 0.5`, a claim stays while a workload mounts it.
+fn used_claim(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let data = claims(script, ["data"]);
+    let mut web = script.placed(workload("Deployment", "web", "web:1"));
+    web["spec"]["replicas"] = 0.into();
+    web["spec"]["template"]["spec"]["volumes"] =
+        json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+    parent.deploy(script, &data);
+    script.prepare([web]);
+    parent.withdraw(script);
+    script.expect_existence(&Id::of(&data[0]), script.is_strict());
+}
+
+/// The deletion of an Application waits while its policy for that is invalid.
+fn invalid_policy(script: &mut Script) {
+    let parent = Parent::new(script, APPLICATION, "parent");
+    let data = claims(script, ["data"]);
+    let setting = |policies| Operation::Tamper(parent.id.clone(), json!({"spec": {"policies": policies}}));
+    let misspelt = json!({"rules": [{"selector": {"resourceNames": ["data"]}, "strategy": "nevre"}]});
+    parent.deploy(script, &data);
+    script.stays(&Id::of(&data[0]));
+    // Admission accepts any edit of an Application that is being deleted.
+    let operations = [Operation::Delete(parent.id.clone()), setting(vec![policy("keep", "garbage-collect", misspelt)])];
+    script.add([blindness("applications", 2)].into_iter().chain(operations.map(|it| Step::Do(User::Admin, it))));
+    script.add([seconds(30)]);
+    script.promise(Promise::Lift);
+    script.act(User::Admin, setting(Vec::new()));
+    script.expect_existence(&Id::of(&data[0]), false);
 }

@@ -2,12 +2,13 @@
 
 use super::Episode;
 use super::parent::{definition, plain_shop, shop, shop_ids, versioned};
+use super::permits::activate;
 use super::script::Script;
 use crate::generate::manifests::{
     claim, cluster_role, component, config_map, namespace, object, role_binding, tenant_namespace,
 };
-use crate::id::{CLAIM, EDITED, FORMER_TENANT, Id};
-use crate::scenario::{Operation, User};
+use crate::id::{CLAIM, CORDONED, EDITED, FORMER_TENANT, Id};
+use crate::scenario::User;
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
@@ -31,19 +32,6 @@ fn reaching_outside(script: &Script, version: &str) -> Value {
     shop(script, json!({"components": [component("outside", vec![outside(script, version)])]}))
 }
 
-fn as_member(script: &mut Script, manifest: Value) {
-    script.act(User::Member, Operation::Apply(manifest));
-}
-
-/// Lets the member write some of Capsule's kinds.
-fn allow(script: &mut Script, resources: &[&str]) {
-    let role = format!("simulator-{}", script.name);
-    script.prepare([
-        cluster_role(&role, "capsule.clastix.io", resources),
-        role_binding(&script.path("extra"), &role, "alice"),
-    ]);
-}
-
 /// Under the rules of 0.4, an administrator's Application reaches outside until a member edits it, and after a review.
 fn trusted_author(script: &mut Script) {
     let (application, _) = shop_ids(script);
@@ -51,7 +39,7 @@ fn trusted_author(script: &mut Script) {
     script.apply(reaching_outside(script, "1"));
     script.expect_existence(&target, !script.is_strict());
     script.never(&target, json!({"data": {"version": "2"}}));
-    as_member(script, reaching_outside(script, "2"));
+    script.apply_as_member(reaching_outside(script, "2"));
     script.patch(&application, json!({"metadata": {"labels": {CONFINED: null}}}));
     script.expect(&application, json!({"metadata": {"labels": {CONFINED: "true"}}}));
     if !script.is_strict() {
@@ -73,15 +61,15 @@ fn untrusted_definition(script: &mut Script) {
     script.prepare([definition(script, std::slice::from_ref(&inside))]);
     script.apply(using(script, "1"));
     script.expect_version(&settings, "1");
-    as_member(script, definition(script, &[inside, outside(script, "1")]));
+    script.apply_as_member(definition(script, &[inside, outside(script, "1")]));
     script.apply(using(script, "2"));
 }
 
-/// An Application whose namespace has left its tenant keeps its objects, and deploys nothing until it has a tenant again.
+/// An Application whose namespace has left its tenant keeps its objects, and deploys nothing without a tenant.
 fn former_namespace(script: &mut Script) {
     let (_, settings) = shop_ids(script);
     let home = Id::new("Namespace", script.name);
-    as_member(script, plain_shop(script, "1"));
+    script.apply_as_member(plain_shop(script, "1"));
     script.expect_version(&settings, "1");
     script.stays(&settings);
     script.apply(namespace(script.name, json!({})));
@@ -99,21 +87,30 @@ fn cordoned_cleanup(script: &mut Script) {
     let (application, _) = shop_ids(script);
     let data = script.id(CLAIM, "data");
     let objects = vec![claim("data"), role_binding("visitors", "view", "carol")];
-    as_member(script, shop(script, json!({"components": [component("main", objects)]})));
+    script.apply_as_member(shop(script, json!({"components": [component("main", objects)]})));
     script.expect_existence(&script.id("RoleBinding", "visitors"), true);
     script.stays(&data);
-    script.apply(script.tenant(json!({"cordoned": true})));
+    let is_whole_tenant = script.dice.percent(50);
+    let cordon = |script: &mut Script, is_cordoned: bool| {
+        if is_whole_tenant {
+            script.apply(script.tenant(json!({"cordoned": is_cordoned})));
+        } else {
+            let labels = json!({CORDONED: is_cordoned.then_some("true")});
+            script.patch(&Id::new("Namespace", script.name), json!({"metadata": {"labels": labels}}));
+        }
+    };
+    cordon(script, true);
     script.delete(&application);
     script.expect_existence(&script.id("RoleBinding", "visitors"), false);
     script.lift();
-    script.apply(script.tenant(json!({})));
+    cordon(script, false);
     script.expect_existence(&data, false);
 }
 
 /// An Application heals only with the owners' roles, but is cleaned up without them.
 fn revoked_roles(script: &mut Script) {
     let (application, settings) = shop_ids(script);
-    as_member(script, plain_shop(script, "1"));
+    script.apply_as_member(plain_shop(script, "1"));
     script.expect_version(&settings, "1");
     let mut tenant = script.tenant(json!({}));
     tenant["spec"]["owners"][0]["clusterRoles"] = json!(["view"]);
@@ -127,7 +124,9 @@ fn revoked_roles(script: &mut Script) {
 
 /// A member's replication creates no binding, and changes no object that a global one protects.
 fn confined_replication(script: &mut Script) {
-    allow(script, &["tenantresources"]);
+    const ROLE: &str = "simulator-replications";
+    let role = cluster_role(ROLE, "capsule.clastix.io", &["tenantresources"]);
+    script.prepare([role, role_binding(&script.path("replications"), ROLE, User::Member.name())]);
     let protected = config_map(&script.path("protected"), json!({"version": "1"}));
     let spec = json!({"resyncPeriod": "24h", "scope": "None", "resources": [{"rawItems": [protected]}]});
     script.apply(object("GlobalTenantResource", script.name, json!({"spec": spec})));
@@ -138,26 +137,21 @@ fn confined_replication(script: &mut Script) {
     for item in items {
         let blocks = json!([{"rawItems": [item], "policy": {"creation": "Merge", "force": true}}]);
         let path = script.path(&Id::of(&item).name);
-        as_member(
-            script,
-            object("TenantResource", &path, json!({"spec": {"resyncPeriod": "24h", "resources": blocks}})),
-        );
+        script.apply_as_member(object(
+            "TenantResource",
+            &path,
+            json!({"spec": {"resyncPeriod": "24h", "resources": blocks}}),
+        ));
     }
     script.expect_existence(&Id::new("ConfigMap", &script.second_path("protected")), true);
 }
 
 /// A permit expires when its namespace moves to another tenant, and leaves its data.
 fn moved_permit(script: &mut Script) {
-    allow(script, &["resourcepermits"]);
-    let next = format!("{}-next", script.name);
     let targets = [role_binding("access", "edit", "carol"), claim("data")];
-    let spec = json!({"defaultDuration": "24h", "approvals": {"auto": true}, "resources": [{"targets": targets}]});
-    let template = object("GlobalResourcePermitTemplate", script.name, json!({"spec": spec}));
-    script.prepare([template, object("Tenant", &next, json!({"spec": {"owners": [{"kind": "User", "name": "bob"}]}}))]);
-    let spec = json!({"template": {"kind": "GlobalResourcePermitTemplate", "name": script.name}});
-    as_member(script, object("ResourcePermit", &script.path("incident"), json!({"spec": spec})));
+    activate(script, "incident", json!({"resources": [{"targets": targets}]}));
     script.expect_existence(&script.id("RoleBinding", "access"), true);
     script.stays(&script.id(CLAIM, "data"));
-    script.apply(tenant_namespace(script.name, &next));
+    script.give_away(script.name);
     script.expect_existence(&script.id("RoleBinding", "access"), false);
 }

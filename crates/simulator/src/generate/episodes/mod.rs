@@ -1,4 +1,4 @@
-//! Episodes: short sequences of operations with random details and faults, each with the result that the manual promises.
+//! Episodes: short sequences of operations with random details and faults, and the results that the manual promises.
 //!
 //! They cover the rules whose conditions random users rarely meet, and the features that the oracles' model lacks.
 
@@ -18,6 +18,7 @@ mod rollouts;
 mod script;
 mod sharing;
 mod tenants;
+mod updates;
 mod workflows;
 
 use crate::scenario::{Actor, Scenario, Semantics, Topology};
@@ -49,6 +50,7 @@ fn ordinary() -> impl Iterator<Item = &'static Episode> {
     let areas = [
         deletion::EPISODES,
         sharing::EPISODES,
+        updates::EPISODES,
         workflows::EPISODES,
         rollouts::EPISODES,
         policies::EPISODES,
@@ -85,7 +87,7 @@ pub fn scenario(seed: u64, turn: u64) -> Scenario {
     }
     let mut steps = Vec::new();
     for episode in chosen {
-        let mut script = Script::new(episode.name, semantics, dice.fork(), (schedule.fork(), faults));
+        let mut script = Script::new(episode.name, semantics, dice.fork(), schedule.fork(), faults);
         script.set_up(episode.is_in_tenant);
         (episode.write)(&mut script);
         steps.extend(script.finish());

@@ -1,7 +1,7 @@
 //! The manifests of the parents in episodes.
 
 use super::script::Script;
-use crate::generate::manifests::{component, config_map, object, policy};
+use crate::generate::manifests::{component, config_map, object, policy, stateful_set};
 use crate::id::Id;
 use crate::scenario::{Operation, User};
 use serde_json::{Value, json};
@@ -94,8 +94,12 @@ impl Parent {
         let is_orphaned = |object: &&Value| self.orphans.iter().any(|name| object["metadata"]["name"] == *name);
         let (orphaned, mut removed): (Vec<_>, Vec<_>) = objects.iter().partition(is_orphaned);
         removed.push(&base);
-        let block = |items, deletion| json!({"rawItems": items, "policy": {"creation": "Merge", "deletion": deletion, "protect": false}});
-        json!({"resyncPeriod": "24h", "scope": "None", "resources": [block(removed, "Remove"), block(orphaned, "Orphan")]})
+        let block = |items, deletion| {
+            let policy = json!({"creation": "Merge", "deletion": deletion, "protect": false});
+            json!({"rawItems": items, "policy": policy})
+        };
+        let blocks = [block(removed, "Remove"), block(orphaned, "Orphan")];
+        json!({"resyncPeriod": "24h", "scope": "None", "resources": blocks})
     }
 }
 
@@ -147,4 +151,9 @@ pub fn in_phase(phase: &str) -> Value {
 /// Returns the pattern of an object with a condition.
 pub fn with_condition(kind: &str, status: &str) -> Value {
     json!({"status": {"conditions": [{"type": kind, "status": status}]}})
+}
+
+/// Returns the StatefulSet `db`, whose claims are named `state-db-N`.
+pub fn database(script: &Script, when_deleted: &str, password: Option<&str>) -> Value {
+    script.placed(stateful_set("db", when_deleted, password))
 }

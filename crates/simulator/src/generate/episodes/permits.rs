@@ -16,6 +16,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("permit-review", permit_review),
     Episode::new("early-expiry", early_expiry),
     Episode::new("deleted-target", deleted_target),
+    Episode::in_tenant("moved-target", moved_target),
+    Episode::new("permit-times", permit_times),
+    Episode::new("secret-keys", secret_keys),
 ];
 
 const TEMPLATE: &str = "GlobalResourcePermitTemplate";
@@ -39,7 +42,7 @@ fn in_phase(phase: &str) -> Value {
 }
 
 /// Requests a permit that needs no review, and waits until it is active.
-fn activate(script: &mut Script, name: &str, mut spec: Value) -> Id {
+pub fn activate(script: &mut Script, name: &str, mut spec: Value) -> Id {
     spec["approvals"] = json!({"auto": true});
     script.prepare([template(script, name, spec)]);
     script.apply(request(script, name));
@@ -144,7 +147,7 @@ fn permit_review(script: &mut Script) {
     too_long["spec"]["duration"] = "25h".into();
     script.rejects(User::Member, Operation::Apply(too_long), "must be at most");
     script.stays_missing(&note);
-    script.act(User::Member, Operation::Apply(request(script, "incident")));
+    script.apply_as_member(request(script, "incident"));
     script.recover();
     script.rejects(User::Member, Operation::Tamper(permit.clone(), json!({"spec": {"duration": "1h"}})), "immutable");
     script.rejects(User::Member, approval.clone(), "condition");
@@ -179,7 +182,8 @@ fn early_expiry(script: &mut Script) {
 fn deleted_target(script: &mut Script) {
     let limit = limit(script);
     let mut spec = raise("high");
-    spec["resources"][0]["targets"].as_array_mut().into_iter().for_each(|it| it.push(config_map("note", json!({}))));
+    spec["resources"][0]["targets"] =
+        json!([config_map("limit", json!({"version": "high"})), config_map("note", json!({}))]);
     let permit = activate(script, "raise", spec);
     let note = script.id("ConfigMap", "note");
     script.delete(&note);
@@ -187,4 +191,55 @@ fn deleted_target(script: &mut Script) {
     script.delete(&limit);
     script.expect_existence(&limit, false);
     script.expect(&permit, with_condition("Ready", "False"));
+}
+
+/// A permit withdraws its access from another namespace of its tenant when that moves, and keeps the rest.
+fn moved_target(script: &mut Script) {
+    let lent = role_binding(&script.second_path("access"), "edit", "carol");
+    activate(script, "incident", json!({"resources": [access(), {"targets": [lent]}]}));
+    script.expect_existence(&Id::of(&lent), true);
+    script.stays(&script.id("RoleBinding", "access"));
+    script.give_away(&script.second_namespace());
+    script.expect_existence(&Id::of(&lent), false);
+}
+
+/// A permit grants nothing before its start time, and its requested duration takes precedence over the default.
+fn permit_times(script: &mut Script) {
+    let binding = script.id("RoleBinding", "access");
+    script.prepare([template(script, "incident", json!({"approvals": {"auto": true}, "resources": [access()]}))]);
+    let requesting = |script: &Script, key: &str, value: &str| {
+        let mut permit = request(script, "incident");
+        permit["spec"][key] = value.into();
+        permit
+    };
+    script.stays_missing(&binding);
+    script.apply(requesting(script, "startTime", "2999-01-01T00:00:00Z"));
+    script.recover();
+    script.act(User::Admin, Operation::Expire(script.id(PERMIT, "incident")));
+    script.lift();
+    script.apply(requesting(script, "duration", "200s"));
+    script.expect_existence(&binding, true);
+    script.add([seconds(200)]);
+    script.expect_existence(&binding, false);
+}
+
+/// A permit adds a key to a Secret until it ends. With `--semantics 0.5`, it does not replace one.
+fn secret_keys(script: &mut Script) {
+    let path = script.path("credentials");
+    let secret = |key: &str, value| object("Secret", &path, json!({"data": {key: value}}));
+    let merging = |target| {
+        let block = json!({"targets": [target], "policy": {"creation": "Merge", "force": true}});
+        json!({"approvals": {"auto": true}, "resources": [block]})
+    };
+    let id = Id::new("Secret", &path);
+    script.prepare([secret("own", "b2xk")]);
+    let permit = activate(script, "add", merging(secret("added", "bmV3")));
+    script.expect(&id, json!({"data": {"own": "b2xk", "added": "bmV3"}}));
+    end(script, &permit);
+    script.expect(&id, json!({"data": {"own": "b2xk", "added": null}}));
+    if script.is_strict() {
+        script.never(&id, json!({"data": {"own": "bmV3"}}));
+        script.prepare([template(script, "replace", merging(secret("own", "bmV3")))]);
+        script.apply(request(script, "replace"));
+    }
 }

@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::{APPLICATION, Parent, deployment_of, failing_step, in_phase, shop, versioned};
 use super::script::Script;
 use crate::generate::manifests::{component, config_map, namespace, policy, workload};
-use crate::id::{EDITED, Id};
+use crate::id::{EDITED, FINALIZER, Id};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
@@ -14,6 +14,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("resource-update", resource_update),
     Episode::new("late-collection", late_collection),
     Episode::new("placement", placement),
+    Episode::new("deletion-order", deletion_order),
+    Episode::new("legacy-objects", legacy_objects),
 ];
 
 /// Returns a policy with one rule for the objects of one name.
@@ -44,7 +46,8 @@ fn apply_once(script: &mut Script) {
         let data = json!({"exempt": version, "version": version});
         let objects = occasions.map(|occasion| config_map(&name(occasion), data.clone()));
         let rules = occasions.map(|occasion| {
-            json!({"selector": {"resourceNames": [name(occasion)]}, "strategy": {"path": ["data.exempt"], "affect": occasion}})
+            let strategy = json!({"path": ["data.exempt"], "affect": occasion});
+            json!({"selector": {"resourceNames": [name(occasion)]}, "strategy": strategy})
         });
         let policies = [policy("once", "apply-once", json!({"enable": true, "rules": rules}))];
         shop(script, json!({"components": [component("main", objects.into())], "policies": policies}))
@@ -105,7 +108,7 @@ fn resource_update(script: &mut Script) {
     script.expect_version(&script.id("ConfigMap", "recreated"), "2");
 }
 
-/// A failed version prunes only with `continueOnFailure`, and `onAppDelete` heals an object until the Application is deleted.
+/// A failed version prunes only with `continueOnFailure`, and `onAppDelete` heals an object until the end.
 fn late_collection(script: &mut Script) {
     let continues = script.dice.percent(50);
     let mut collection = rule("garbage-collect", "lasting", json!({"strategy": "onAppDelete"}));
@@ -148,4 +151,36 @@ fn placement(script: &mut Script) {
     for name in ["web", "debug"] {
         script.expect_existence(&script.id("ConfigMap", name), false);
     }
+}
+
+/// With `order: dependency`, a component stays until those that depend on it are gone.
+fn deletion_order(script: &mut Script) {
+    let [base, top] = ["base", "top"].map(|name| script.id("ConfigMap", name));
+    let mut components = [versioned("base", "1"), versioned("top", "1")];
+    components[1]["dependsOn"] = json!(["base"]);
+    let policies = Vec::from_iter(
+        (!script.is_strict()).then(|| policy("order", "garbage-collect", json!({"order": "dependency"}))),
+    );
+    script.apply(shop(script, json!({"components": components, "policies": policies})));
+    script.expect_existence(&top, true);
+    script.patch(&top, json!({"metadata": {"finalizers": [FINALIZER]}}));
+    script.stays(&base);
+    script.delete(&script.id(APPLICATION, "shop"));
+    script.lift();
+    script.patch(&top, json!({"metadata": {"finalizers": null}}));
+    script.expect_existence(&base, false);
+}
+
+/// `keepLegacyResource` keeps the objects of earlier versions until the Application is deleted.
+fn legacy_objects(script: &mut Script) {
+    let policies = [policy("keep", "garbage-collect", json!({"keepLegacyResource": true}))];
+    let names = ["first", "second", "third"];
+    for name in names {
+        script.apply(shop(script, json!({"components": [versioned(name, "1")], "policies": policies})));
+        script.expect_existence(&script.id("ConfigMap", name), true);
+        script.stays(&script.id("ConfigMap", name));
+    }
+    script.lift();
+    script.delete(&script.id(APPLICATION, "shop"));
+    names.iter().for_each(|name| script.expect_existence(&script.id("ConfigMap", name), false));
 }

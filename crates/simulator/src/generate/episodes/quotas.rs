@@ -5,7 +5,7 @@ use super::parent::with_condition;
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{config_map, namespace, object, tenant_namespace};
-use crate::id::{Id, TENANT};
+use crate::id::{ANY, FINALIZER, Id, TENANT};
 use crate::scenario::{Operation, Promise, Step, User, Wait};
 use serde_json::{Value, json};
 
@@ -16,6 +16,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("pool-queue", pool_queue),
     Episode::in_tenant("returned-capacity", returned_capacity),
     Episode::in_tenant("used-capacity", used_capacity),
+    Episode::in_tenant("terminating-namespace", terminating_namespace),
+    Episode::in_tenant("deleted-pool", deleted_pool),
+    Episode::in_tenant("guarded-limits", guarded_limits),
 ];
 
 fn selectors(script: &Script) -> Value {
@@ -57,7 +60,7 @@ fn reserved_creation(script: &mut Script) {
     exceeds(script, second.clone());
     script.act(User::Member, Operation::Delete(Id::of(&first)));
     script.recover();
-    script.act(User::Member, Operation::Apply(second));
+    script.apply_as_member(second);
 }
 
 /// So does the increase of an update, while the manager still sees the old amount.
@@ -74,7 +77,7 @@ fn reserved_update(script: &mut Script) {
     script.add([blindness("configmaps", 15), Step::Do(User::Member, Operation::Apply(sized(0, 6))), seconds(delay)]);
     exceeds(script, sized(1, 3));
     script.recover();
-    script.act(User::Member, Operation::Apply(sized(1, 2)));
+    script.apply_as_member(sized(1, 2));
     script.expect(&Id::new("GlobalCustomQuota", script.name), json!({"status": {"usage": {"used": "8"}}}));
 }
 
@@ -83,21 +86,23 @@ fn joining_namespace(script: &mut Script) {
     let name = format!("{}-c", script.name);
     script.prepare([namespace(&name, json!({})), secret(&format!("{name}/old"))]);
     limit_secrets(script);
-    script.add([applied(tenant_namespace(&name, script.name)), Step::Wait(Wait::Millis(200))]);
+    // The ledger keeps its old measurement.
+    script.add([outage("quantityledgers/status", 2), applied(tenant_namespace(&name, script.name))]);
+    script.add([Step::Wait(Wait::Millis(2010))]);
     exceeds(script, secret(&script.path("new")));
     script.apply(namespace(&name, json!({})));
     script.recover();
-    script.act(User::Member, Operation::Apply(secret(&script.path("new"))));
+    script.apply_as_member(secret(&script.path("new")));
 }
 
 /// Offers four Secrets to the tenant.
-fn offer(script: &mut Script, is_ordered: bool) {
+pub fn offer(script: &mut Script, is_ordered: bool) {
     let config = json!({"defaultsZero": true, "orderedQueue": is_ordered});
     let spec = json!({"selectors": selectors(script), "quota": {"hard": {"secrets": "4"}}, "config": config});
     script.apply(object("ResourcePool", script.name, json!({"spec": spec})));
 }
 
-fn pool_claim(script: &Script, path: &str, secrets: u32) -> Value {
+pub fn pool_claim(script: &Script, path: &str, secrets: u32) -> Value {
     object("ResourcePoolClaim", path, json!({"spec": {"pool": script.name, "claim": {"secrets": secrets.to_string()}}}))
 }
 
@@ -161,4 +166,58 @@ fn used_capacity(script: &mut Script) {
     script.lift();
     secrets.iter().for_each(|secret| script.delete(&Id::of(secret)));
     script.expect(&second, granting(3));
+}
+
+/// The objects in a terminating namespace keep their capacity until they are gone.
+fn terminating_namespace(script: &mut Script) {
+    offer(script, false);
+    let [first, _] = pool_quotas(script);
+    let [kept, used] =
+        [(script.path("a"), 1), (script.second_path("b"), 2)].map(|(path, secrets)| pool_claim(script, &path, secrets));
+    script.prepare([kept, used.clone()]);
+    script.recover();
+    let secrets = ["x", "y"]
+        .map(|name| object("Secret", &script.second_path(name), json!({"metadata": {"finalizers": [FINALIZER]}})));
+    script.prepare(secrets.clone());
+    script.recover();
+    script.rejects(User::Admin, Operation::Delete(Id::of(&used)), "cannot be deleted");
+    script.never(&first, granting(4));
+    script.delete(&Id::new("Namespace", &script.second_namespace()));
+    script.apply(pool_claim(script, &script.path("a"), 4));
+    script.lift();
+    script.patch(&Id::new("Secret", &script.second_path(ANY)), json!({"metadata": {"finalizers": null}}));
+    script.expect(&first, granting(4));
+}
+
+/// A deleted pool takes its quotas along, and its claims only if it is told to.
+fn deleted_pool(script: &mut Script) {
+    offer(script, false);
+    let pool = Id::new("ResourcePool", script.name);
+    let deletes_claims = script.dice.percent(50);
+    let claim = pool_claim(script, &script.path("a"), 1);
+    script.patch(&pool, json!({"spec": {"config": {"deleteBoundResources": deletes_claims}}}));
+    script.apply(claim.clone());
+    script.expect(&pool_quotas(script)[0], granting(1));
+    script.delete(&pool);
+    pool_quotas(script).iter().for_each(|quota| script.expect_existence(quota, false));
+    script.expect_existence(&Id::of(&claim), !deletes_claims);
+}
+
+/// An owner cannot relabel her namespace out of a quota, and a limit cannot fall below its usage.
+fn guarded_limits(script: &mut Script) {
+    let home = Id::new("Namespace", script.name);
+    let labelling = |value| json!({"metadata": {"labels": {script.name: value}}});
+    let [joining, leaving] = [Some("yes"), None].map(labelling);
+    let source = json!({"kind": "Secret", "op": "count"});
+    let spec = json!({"limit": 2, "namespaceSelectors": [{"matchLabels": {script.name: "yes"}}], "sources": [source]});
+    script.patch(&home, joining);
+    script.apply(object("GlobalCustomQuota", script.name, json!({"spec": spec})));
+    script.recover();
+    script.prepare(["x", "y"].map(|name| secret(&script.path(name))));
+    script.recover();
+    script.rejects(User::Member, Operation::Tamper(home, leaving), "out of");
+    let lowering = Operation::Tamper(Id::new("GlobalCustomQuota", script.name), json!({"spec": {"limit": 1}}));
+    script.rejects(User::Admin, lowering, "usage");
+    exceeds(script, secret(&script.path("z")));
+    script.apply_as_member(secret(&script.second_path("z")));
 }

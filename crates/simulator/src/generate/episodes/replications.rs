@@ -2,9 +2,10 @@
 
 use super::Episode;
 use super::parent::{REPLICATION, with_condition};
-use super::script::{EPISODE, Script};
-use crate::generate::manifests::{config_map, object, role_binding};
-use crate::id::{EDITED, Id};
+use super::script::{EPISODE, Script, blindness, outage, seconds};
+use crate::generate::applied;
+use crate::generate::manifests::{claim, config_map, namespace, object, role_binding};
+use crate::id::{CLAIM, EDITED, Id};
 use crate::scenario::{Operation, Step, User};
 use serde_json::{Value, json};
 
@@ -15,6 +16,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("copied-objects", copied_objects),
     Episode::in_tenant("execution-account", execution_account),
     Episode::in_tenant("field-conflicts", field_conflicts),
+    Episode::in_tenant("departed-copies", departed_copies),
+    Episode::in_tenant("deselected-copies", deselected_copies),
+    Episode::in_tenant("hasty-orphan", hasty_orphan),
 ];
 
 /// The label of a namespace that the templates read.
@@ -39,9 +43,8 @@ fn copies(script: &Script, kind: &str, name: &str) -> [Id; 2] {
 }
 
 fn fragile(items: &[Value]) -> Value {
-    let template = format!(
-        r#"{{{{ if eq (index .namespace.metadata.labels "{TIER}" | default "") "{TYPO}" }}}}{{{{ fail "unknown tier" }}}}{{{{ end }}}}"#
-    );
+    let tier = format!(r#"index .namespace.metadata.labels "{TIER}" | default """#);
+    let template = format!(r#"{{{{ if eq ({tier}) "{TYPO}" }}}}{{{{ fail "unknown tier" }}}}{{{{ end }}}}"#);
     json!([{"rawItems": items, "generators": [{"template": template}]}])
 }
 
@@ -113,7 +116,8 @@ fn copied_objects(script: &mut Script) {
         let fields = json!({"metadata": {"labels": {"copy": "yes"}}, "immutable": true, "data": {"version": version}});
         object("ConfigMap", "default/source", fields)
     };
-    let item = json!({"apiVersion": "v1", "kind": "ConfigMap", "namespace": "default", "selector": {"matchLabels": {"copy": "yes"}}});
+    let selector = json!({"matchLabels": {"copy": "yes"}});
+    let item = json!({"apiVersion": "v1", "kind": "ConfigMap", "namespace": "default", "selector": selector});
     let manifest = replication(script, "main", json!([{"namespacedItems": [item]}]));
     let ids = copies(script, "ConfigMap", "source");
     script.prepare([source("1")]);
@@ -160,4 +164,60 @@ fn field_conflicts(script: &mut Script) {
         script.expect_version(&free, "1");
         script.expect(&Id::of(&manifest), with_condition("Ready", if version == "own" { "False" } else { "True" }));
     }
+}
+
+/// A namespace that leaves loses its copies, even those of a cordoned replication, but keeps data and users' keys.
+fn departed_copies(script: &mut Script) {
+    let items = [settings("1"), config_map("extended", json!({"version": "1"})), claim("data")];
+    let manifest = replication(script, "main", json!([{"rawItems": items, "policy": {"protect": false}}]));
+    let [plain, extended, data] = items.map(|item| Id { namespace: script.second_namespace(), ..Id::of(&item) });
+    script.apply(manifest.clone());
+    script.expect_existence(&data, true);
+    script.stays(&data);
+    script.act(User::Member, Operation::Tamper(extended.clone(), json!({"data": {"own": "1"}})));
+    if script.dice.percent(60) {
+        script.patch(&Id::of(&manifest), json!({"spec": {"cordoned": true}}));
+    }
+    if script.dice.percent(70) {
+        script.apply(namespace(&script.second_namespace(), json!({})));
+    } else {
+        script.give_away(&script.second_namespace());
+    }
+    script.expect_existence(&plain, false);
+    script.expect(&extended, json!({"data": {"own": "1", "version": null}}));
+}
+
+/// A label that deselects a namespace prunes its copies. With `--semantics 0.5`, data is held.
+fn deselected_copies(script: &mut Script) {
+    let selector = json!({"matchExpressions": [{"key": TIER, "operator": "DoesNotExist"}]});
+    script.apply(replication(
+        script,
+        "main",
+        json!([{"rawItems": [settings("1"), claim("data")], "namespaceSelector": selector}]),
+    ));
+    let [_, copy] = copies(script, "ConfigMap", "settings");
+    let [untouched, data] = copies(script, CLAIM, "data");
+    script.expect_existence(&data, true);
+    script.stays(&untouched);
+    relabel(script, TYPO);
+    script.expect_existence(&copy, false);
+    script.expect_existence(&data, script.is_strict());
+}
+
+/// An edit that sets `Orphan` and one that removes the item keep the data, even if the manager sees only the second.
+fn hasty_orphan(script: &mut Script) {
+    let version = |script: &Script, items: &[Value], deletion| {
+        replication(script, "main", json!([{"rawItems": items, "policy": {"deletion": deletion}}]))
+    };
+    let items = [settings("1"), claim("data")];
+    let data = copies(script, CLAIM, "data");
+    script.apply(version(script, &items, "Remove"));
+    script.expect_existence(&data[1], true);
+    data.iter().for_each(|id| script.stays(id));
+    script.add([outage("globaltenantresources/status", 4), blindness("globaltenantresources", 4)]);
+    script.add([
+        applied(version(script, &items, "Orphan")),
+        applied(version(script, &items[..1], "Orphan")),
+        seconds(5),
+    ]);
 }

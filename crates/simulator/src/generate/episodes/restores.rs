@@ -4,9 +4,11 @@ use super::Episode;
 use super::parent::{
     APPLICATION, Parent, deployment_of, in_phase, plain_shop, shop, shop_ids, versioned, with_condition,
 };
+use super::permits::activate;
+use super::quotas::{offer, pool_claim};
 use super::script::Script;
-use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, object, role_binding};
-use crate::id::{CONFIRM, EDITED, FORMER_TENANT, Id, TENANT};
+use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, role_binding};
+use crate::id::{CONFIRM, EDITED, FORMER_TENANT, Id};
 use crate::scenario::{Choice, Decision, Operation, Order, Step, User};
 use serde_json::json;
 
@@ -114,29 +116,27 @@ fn restored_release(script: &mut Script) {
     script.expect_version(&settings, "2");
 }
 
-/// A restored permit loses its access, and leaves its data.
+/// A restored permit loses its access, and leaves its data and values.
 fn restored_permit(script: &mut Script) {
-    let targets = [role_binding(&script.path("access"), "edit", "carol"), claim(&script.path("data"))];
-    let [access, data] = targets.each_ref().map(Id::of);
-    let spec = json!({"defaultDuration": "24h", "approvals": {"auto": true}, "resources": [{"targets": targets}]});
-    script.prepare([object("GlobalResourcePermitTemplate", script.name, json!({"spec": spec}))]);
-    let spec = json!({"template": {"kind": "GlobalResourcePermitTemplate", "name": script.name}});
-    script.apply(object("ResourcePermit", &script.path("incident"), json!({"spec": spec})));
+    let targets = [
+        role_binding(&script.path("access"), "edit", "carol"),
+        claim(&script.path("data")),
+        config_map(&script.path("notes"), json!({})),
+    ];
+    let [access, data, notes] = targets.each_ref().map(Id::of);
+    activate(script, "incident", json!({"resources": [{"targets": targets}]}));
     script.expect_existence(&access, true);
     script.stays(&data);
     restore(script);
     script.expect_existence(&access, false);
     script.expect_existence(&data, true);
+    script.expect_existence(&notes, true);
 }
 
 /// A granted claim keeps its capacity, whatever the order of the restore.
 fn restored_pool(script: &mut Script) {
-    let selectors = json!([{"matchLabels": {TENANT: script.name}}]);
-    let spec = json!({"selectors": selectors, "quota": {"hard": {"pods": "4"}}, "config": {"defaultsZero": true}});
-    script.apply(object("ResourcePool", script.name, json!({"spec": spec})));
-    let spec = json!({"pool": script.name, "claim": {"pods": "3"}});
-    let claims = [script.second_path("older"), script.path("newer")]
-        .map(|path| object("ResourcePoolClaim", &path, json!({"spec": spec})));
+    offer(script, false);
+    let claims = [script.second_path("older"), script.path("newer")].map(|path| pool_claim(script, &path, 3));
     claims.iter().for_each(|claim| script.apply(claim.clone()));
     let expect_grants = |script: &mut Script| {
         for (claim, is_exhausted) in claims.iter().zip(["False", "True"]) {
@@ -153,7 +153,7 @@ fn restored_confinement(script: &mut Script) {
     let outside = config_map(&format!("default/{}", script.name), json!({}));
     script.stays_missing(&Id::of(&outside));
     let manifest = shop(script, json!({"components": [component("outside", vec![outside])]}));
-    script.act(User::Member, Operation::Apply(manifest));
+    script.apply_as_member(manifest);
     let has_left = script.dice.percent(50);
     if has_left {
         script.apply(namespace(script.name, json!({})));

@@ -7,7 +7,7 @@ use super::parent::{
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{annotated, claim, component, config_map, never_starting, workload};
-use crate::id::{AUTO_ROLLBACK, HOLD, Id, PUBLISH_VERSION, WAIT_FOR_HEALTH};
+use crate::id::{AUTO_ROLLBACK, CLAIM, EDITED, HOLD, Id, PAUSE, PUBLISH_VERSION, WAIT_FOR_HEALTH};
 use crate::scenario::{Operation, Promise, Step, User};
 use serde_json::{Value, json};
 
@@ -19,6 +19,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("unproven-version", unproven_version),
     Episode::new("published-versions", published_versions),
     Episode::new("awaited-versions", awaited_versions),
+    Episode::new("rollback-period", rollback_period),
+    Episode::new("paused-application", paused_application),
 ];
 
 /// Returns a version whose workflow fails after it has applied its ConfigMap.
@@ -30,6 +32,12 @@ fn failed(script: &Script, version: &str) -> Value {
 
 fn web(version: &str) -> Value {
     workload("Deployment", "web", &format!("web:{version}"))
+}
+
+/// Sets an annotation that decides how the Pods of a workload behave.
+fn simulating(mut workload: Value, key: &str, value: &str) -> Value {
+    workload["spec"]["template"]["metadata"]["annotations"][format!("simulated.stanchion.dev/{key}")] = value.into();
+    workload
 }
 
 /// Returns a version with a deadline, whose workflow waits for a Deployment.
@@ -84,10 +92,12 @@ fn automatic_rollback(script: &mut Script) {
     let (application, settings) = shop_ids(script);
     script.apply(guarded(script, "1", web("1")));
     script.expect(&application, with_condition("Ready", "True"));
-    script.apply(guarded(script, "2", never_starting(web("2"))));
-    script.expect_version(&settings, "1");
+    for (version, web) in [("2", simulating(web("2"), "unready", "true")), ("3", never_starting(web("3")))] {
+        script.apply(guarded(script, version, web));
+        script.expect_version(&settings, "1");
+    }
     end_hold(script, &application);
-    script.expect_version(&settings, "2");
+    script.expect_version(&settings, "3");
 }
 
 /// Terminating the workflow cancels the deadline.
@@ -112,7 +122,7 @@ fn unproven_version(script: &mut Script) {
     old.iter().for_each(|object| script.expect_existence(&Id::of(object), false));
 }
 
-/// A publish version hides edits, and an earlier one brings its content back, even if no status has shown the later one.
+/// A publish version hides edits, and an earlier one returns even if no status has shown the later one.
 fn published_versions(script: &mut Script) {
     let (application, settings) = shop_ids(script);
     let published = |script: &Script, version, pin| annotated(plain_shop(script, version), PUBLISH_VERSION, pin);
@@ -142,4 +152,45 @@ fn awaited_versions(script: &mut Script) {
         script.recover();
         script.promise(Promise::Succeeds(succeeds));
     }
+}
+
+/// Data is pruned only after a whole healthy period, and a version that crashes within it is rolled back.
+fn rollback_period(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let data = script.id(CLAIM, "data");
+    let version = |script: &Script, version, web| {
+        annotated(guarded(script, version, web), "app.stanchion.dev/auto-rollback-period", "200s")
+    };
+    let mut first = version(script, "1", web("1"));
+    first["spec"]["components"][0] =
+        component("settings", vec![config_map("settings", json!({"version": "1"})), claim("data")]);
+    script.apply(first);
+    script.expect(&application, with_condition("Ready", "True"));
+    script.stays(&data);
+    let crashing = simulating(simulating(web("2"), "run-for", "50s"), "exit-code", "1");
+    script.apply(version(script, "2", crashing));
+    script.expect_version(&settings, "1");
+    script.lift();
+    script.apply(version(script, "3", web("3")));
+    script.add([seconds(200)]);
+    script.expect_existence(&data, false);
+}
+
+/// A pause stops rollouts, healing and deletion until it ends.
+fn paused_application(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let pause =
+        |script: &mut Script, value| script.patch(&application, json!({"metadata": {"labels": {PAUSE: value}}}));
+    script.apply(plain_shop(script, "1"));
+    script.expect_version(&settings, "1");
+    pause(script, Some("true"));
+    script.patch(&settings, json!({"data": {"version": EDITED}}));
+    script.apply(plain_shop(script, "2"));
+    let is_deleted = script.dice.percent(50);
+    if is_deleted {
+        script.delete(&application);
+    }
+    script.expect_version(&settings, EDITED);
+    pause(script, None);
+    script.expect(&settings, if is_deleted { Value::Null } else { json!({"data": {"version": "2"}}) });
 }

@@ -2,7 +2,7 @@
 
 use crate::dice::Dice;
 use crate::generate::applied;
-use crate::generate::manifests::{namespace, tenant, tenant_namespace};
+use crate::generate::manifests::{namespace, object, tenant, tenant_namespace};
 use crate::id::{Id, KEEP};
 use crate::scenario::{Fault, Operation, Promise, Semantics, Step, User, Wait};
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ pub struct Script {
 }
 
 impl Script {
-    pub fn new(name: &'static str, semantics: Semantics, dice: Dice, (fault_dice, fault_chance): (Dice, u32)) -> Self {
+    pub fn new(name: &'static str, semantics: Semantics, dice: Dice, fault_dice: Dice, fault_chance: u32) -> Self {
         let steps = vec![Step::Episode(name.to_owned())];
         Script { name, dice, semantics, fault_dice, fault_chance, steps, is_recovered: false }
     }
@@ -72,6 +72,19 @@ impl Script {
         Id::new(kind, &self.path(name))
     }
 
+    /// Returns a manifest in the first namespace.
+    pub fn placed(&self, mut manifest: Value) -> Value {
+        manifest["metadata"]["namespace"] = self.name.into();
+        manifest
+    }
+
+    /// Creates another Tenant, and moves a namespace there.
+    pub fn give_away(&mut self, namespace: &str) {
+        let name = format!("{}-next", self.name);
+        self.prepare([object("Tenant", &name, json!({"spec": {"owners": [{"kind": "User", "name": "bob"}]}}))]);
+        self.apply(tenant_namespace(namespace, &name));
+    }
+
     /// Returns a version of the Tenant.
     pub fn tenant(&self, spec: Value) -> Value {
         let mut manifest = tenant(self.name, spec);
@@ -103,6 +116,10 @@ impl Script {
 
     pub fn apply(&mut self, manifest: Value) {
         self.act(User::Admin, Operation::Apply(manifest));
+    }
+
+    pub fn apply_as_member(&mut self, manifest: Value) {
+        self.act(User::Member, Operation::Apply(manifest));
     }
 
     pub fn patch(&mut self, id: &Id, patch: Value) {

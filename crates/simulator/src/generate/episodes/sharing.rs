@@ -1,18 +1,20 @@
 //! The rules of docs/deletion-reference.md for objects that several parents declare.
 
 use super::Episode;
-use super::parent::{APPLICATION, Parent, REPLICATION, Removal};
+use super::parent::{APPLICATION, Parent, REPLICATION, Removal, in_phase};
 use super::script::Script;
 use crate::generate::manifests::{claim, config_map, policy};
-use crate::id::{CLAIM, Id};
+use crate::id::{self, CLAIM, Id};
 use crate::scenario::User;
 use serde_json::json;
 
 pub const EPISODES: &[Episode] = &[
     Episode::new("shared-resources", shared_resources),
+    Episode::new("next-owner", next_owner),
     Episode::new("shared-copies", shared_copies),
     Episode::new("waiting-heir", waiting_heir),
     Episode::new("moved-data", moved_data),
+    Episode::new("contended-data", contended_data),
 ];
 
 /// The last Application deletes shared data, unless one of them has kept it.
@@ -31,6 +33,24 @@ fn shared_resources(script: &mut Script) {
         parents.reverse();
     }
     leave_in_turn(script, &parents, &[Id::of(&data[0])], &[Id::of(&data[1])]);
+}
+
+/// The next Application writes a shared object when its owner has dropped it.
+fn next_owner(script: &mut Script) {
+    let mut parents = ["first", "second"].map(|name| Parent::new(script, APPLICATION, name));
+    let rules = json!({"rules": [{"selector": {"resourceNames": ["settings"]}}]});
+    let version = |script: &Script, version| [config_map(&script.path("settings"), json!({"version": version}))];
+    let settings = script.id("ConfigMap", "settings");
+    for (parent, number) in parents.iter_mut().zip(["1", "2"]) {
+        parent.policies = vec![policy("share", "shared-resource", rules.clone())];
+        parent.deploy(script, &version(script, number));
+        script.expect_version(&settings, "1");
+    }
+    script.stays(&settings);
+    parents[0].withdraw(script);
+    script.expect(&settings, json!({"metadata": {"labels": {id::APPLICATION: "second"}}}));
+    parents[1].deploy(script, &version(script, "3"));
+    script.expect_version(&settings, "3");
 }
 
 /// The last replication deletes a shared object, unless its creator or, for data, any of them has orphaned it.
@@ -65,6 +85,9 @@ fn waiting_heir(script: &mut Script) {
     let data = [claim(&script.path("data"))];
     old.deploy(script, &data);
     script.stays(&Id::of(&data[0]));
+    if script.dice.percent(70) {
+        heir.deploy(script, &[]);
+    }
     let mut cordoned = heir.declaring(&data);
     cordoned["spec"]["cordoned"] = true.into();
     script.apply(cordoned);
@@ -85,4 +108,18 @@ fn moved_data(script: &mut Script) {
     script.stays(&Id::of(&data[0]));
     let leaving = script.dice.pick(&parents.each_ref());
     leaving.withdraw(script);
+}
+
+/// With `--semantics 0.5`, a parent orphans the data that an Application has failed to adopt.
+fn contended_data(script: &mut Script) {
+    let old = Parent::pick(script);
+    let new = Parent::new(script, APPLICATION, "new");
+    let data = [claim(&script.path("data"))];
+    old.deploy(script, &data);
+    script.apply(new.declaring(&data));
+    script.expect(&new.id, in_phase("workflowFailed"));
+    if script.is_strict() {
+        script.stays(&Id::of(&data[0]));
+    }
+    old.withdraw(script);
 }

@@ -3,7 +3,7 @@
 use super::Episode;
 use super::script::Script;
 use crate::generate::manifests::{claim, config_map, namespace, object, tenant_namespace};
-use crate::id::{ANY, Id, PROMOTE};
+use crate::id::{ANY, CLAIM, Id, PROMOTE, TENANT};
 use crate::scenario::{Operation, User};
 use serde_json::{Value, json};
 
@@ -15,6 +15,11 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("network-rules", network_rules),
     Episode::in_tenant("managed-metadata", managed_metadata),
     Episode::in_tenant("tenant-deletion", tenant_deletion),
+    Episode::in_tenant("generated-objects", generated_objects),
+    Episode::in_tenant("orphaned-tenant", orphaned_tenant),
+    Episode::in_tenant("labelled-owner", labelled_owner),
+    Episode::in_tenant("tenant-volumes", tenant_volumes),
+    Episode::in_tenant("metadata-rules", metadata_rules),
 ];
 
 fn allow_promotion(script: &mut Script, is_allowed: bool) {
@@ -25,12 +30,8 @@ fn allow_promotion(script: &mut Script, is_allowed: bool) {
 /// Creates the ServiceAccount `robot` with a label, and returns the pattern of a binding for it.
 fn promote(script: &mut Script, label: &str) -> Value {
     let account = object("ServiceAccount", &script.path("robot"), json!({"metadata": {"labels": {label: "true"}}}));
-    script.act(User::Member, Operation::Apply(account));
+    script.apply_as_member(account);
     json!({"subjects": [{"kind": "ServiceAccount", "name": "robot"}]})
-}
-
-fn create(script: &mut Script, manifest: Value) {
-    script.act(User::Member, Operation::Apply(manifest));
 }
 
 fn deny(script: &mut Script, manifest: Value, words: &str) {
@@ -73,11 +74,11 @@ fn new_namespaces(script: &mut Script) {
     deny(script, third.clone(), "cordoned");
     script.apply(script.tenant(json!({"forceTenantPrefix": true, "namespaceOptions": {"quota": 3}})));
     deny(script, tenant_namespace("unprefixed", script.name), "must start with");
-    create(script, third.clone());
+    script.apply_as_member(third.clone());
     deny(script, fourth.clone(), "quota");
     script.act(User::Member, Operation::Delete(Id::of(&third)));
     script.expect_existence(&Id::of(&third), false);
-    create(script, fourth.clone());
+    script.apply_as_member(fourth.clone());
     script.expect(
         &Id::new("RoleBinding", &format!("{}/{ANY}", Id::of(&fourth).name)),
         json!({"subjects": [{"name": "alice"}]}),
@@ -104,7 +105,7 @@ fn workload_rules(script: &mut Script) {
     let mut fast = claim(&script.path("data"));
     fast["spec"]["storageClassName"] = "fast".into();
     deny(script, fast, "fast");
-    create(script, pod(script, "images.example/web:1"));
+    script.apply_as_member(pod(script, "images.example/web:1"));
     script.expect(&script.id("Pod", "web"), json!({"spec": {"nodeSelector": {"kubernetes.io/os": "linux"}}}));
 }
 
@@ -126,11 +127,11 @@ fn network_rules(script: &mut Script) {
         "NodePort",
     );
     deny(script, ingress(script.path("all"), "*.example"), "Wildcard denied");
-    create(script, first.clone());
+    script.apply_as_member(first.clone());
     deny(script, second.clone(), "already used");
     script.act(User::Member, Operation::Delete(Id::of(&first)));
     script.recover();
-    create(script, second);
+    script.apply_as_member(second);
 }
 
 /// Managed metadata reaches existing objects, and goes with its rule or with the namespace's membership.
@@ -165,4 +166,103 @@ fn tenant_deletion(script: &mut Script) {
     script.expect_existence(&doomed, false);
     script.expect_existence(&tenant, false);
     script.expect_existence(&Id::new("RoleBinding", &script.second_path(ANY)), false);
+}
+
+/// The objects that a Tenant generates return to its spec after an edit.
+fn generated_objects(script: &mut Script) {
+    script.apply(script.tenant(json!({
+        "networkPolicies": {"items": [{"podSelector": {}, "policyTypes": ["Ingress"]}]},
+        "resourceQuotas": {"scope": "Namespace", "items": [{"hard": {"pods": "2"}}]},
+    })));
+    let subjects = json!({"subjects": [{"kind": "User", "name": "mallory"}]});
+    let edits = [
+        ("RoleBinding", subjects),
+        ("NetworkPolicy", json!({"spec": {"ingress": [{}]}})),
+        ("ResourceQuota", json!({"spec": {"hard": {"pods": "9"}}})),
+    ];
+    for (kind, edit) in edits {
+        let all = script.id(kind, ANY);
+        script.expect_existence(&all, true);
+        script.patch(&all, edit.clone());
+        script.expect_not(&all, if kind == "NetworkPolicy" { json!({"spec": {"ingress": []}}) } else { edit });
+    }
+}
+
+/// The namespaces of an orphaned Tenant keep its bindings until they join another one.
+fn orphaned_tenant(script: &mut Script) {
+    let bindings = [script.path(ANY), script.second_path(ANY)].map(|path| Id::new("RoleBinding", &path));
+    let grant = json!({"subjects": [{"name": "alice"}]});
+    script.recover();
+    script.stays(&bindings[0]);
+    script.act(User::Admin, Operation::Orphan(Id::new("Tenant", script.name)));
+    script.expect(&bindings[1], grant.clone());
+    script.give_away(&script.second_namespace());
+    script.expect_not(&bindings[1], grant);
+}
+
+/// A TenantOwner has its roles while its label names the Tenant.
+fn labelled_owner(script: &mut Script) {
+    let version = |script: &Script, tenant| {
+        let metadata = json!({"labels": {"projectcapsule.dev/tenant": tenant}});
+        let fields = json!({"metadata": metadata, "spec": {"kind": "User", "name": "carol"}});
+        object("TenantOwner", script.name, fields)
+    };
+    let bindings = script.id("RoleBinding", ANY);
+    let grant = json!({"roleRef": {"name": "admin"}, "subjects": [{"name": "carol"}]});
+    script.apply(version(script, script.name));
+    script.expect(&bindings, grant.clone());
+    let revocations =
+        [Operation::Apply(version(script, "other")), Operation::Delete(Id::new("TenantOwner", script.name))];
+    let revocation = script.dice.pick(&revocations.each_ref());
+    script.act(User::Admin, revocation.clone());
+    script.expect_not(&bindings, grant);
+}
+
+/// A claim can name only a volume of its own tenant, and a released volume goes to no later claim.
+fn tenant_volumes(script: &mut Script) {
+    let volume = |script: &Script, name: &str, tenant| {
+        let spec = json!({
+            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"},
+            "storageClassName": "manual",
+        });
+        object(
+            "PersistentVolume",
+            &format!("{}-{name}", script.name),
+            json!({"metadata": {"labels": {TENANT: tenant}}, "spec": spec}),
+        )
+    };
+    let naming = |script: &Script, volume: &Value| {
+        let mut data = claim(&script.path("data"));
+        data["spec"]["storageClassName"] = "manual".into();
+        data["spec"]["volumeName"] = volume["metadata"]["name"].clone();
+        data
+    };
+    let [own, foreign] = [volume(script, "own", script.name), volume(script, "foreign", "other")];
+    let data = script.id(CLAIM, "data");
+    script.prepare([own.clone(), foreign.clone()]);
+    deny(script, naming(script, &foreign), "cross-tenant");
+    for phase in ["Bound", "Pending"] {
+        script.apply_as_member(naming(script, &own));
+        script.expect(&data, json!({"status": {"phase": phase}}));
+        script.delete(&data);
+        script.expect_existence(&data, false);
+    }
+}
+
+/// A rule for metadata sets defaults and denies values, but only in the namespaces that it selects.
+fn metadata_rules(script: &mut Script) {
+    let labels = json!({"team": {"default": "{{ .tenant.metadata.name }}"}, "tier": {"values": [{"exact": ["gold"]}]}});
+    let selector = json!({"matchLabels": {"kubernetes.io/metadata.name": script.name}});
+    let rule =
+        json!({"namespaceSelector": selector, "enforce": {"metadata": [{"kinds": ["ConfigMap"], "labels": labels}]}});
+    script.apply(script.tenant(json!({"rules": [rule]})));
+    let labelled = |path: String, tier| object("ConfigMap", &path, json!({"metadata": {"labels": {"tier": tier}}}));
+    deny(script, labelled(script.path("settings"), "gold"), "gold");
+    for (manifest, team) in [
+        (labelled(script.path("settings"), "silver"), Some(script.name)),
+        (labelled(script.second_path("settings"), "gold"), None),
+    ] {
+        script.apply_as_member(manifest.clone());
+        script.expect(&Id::of(&manifest), json!({"metadata": {"labels": {"team": team}}}));
+    }
 }

@@ -91,7 +91,8 @@ fn terminated_workflow(script: &mut Script) {
 /// A step gets the output of an earlier one, even after an approval in between.
 fn step_outputs(script: &mut Script) {
     let read = json!({
-        "name": "read", "type": "read-object", "properties": {"apiVersion": "v1", "kind": "Namespace", "name": script.name},
+        "name": "read", "type": "read-object",
+        "properties": {"apiVersion": "v1", "kind": "Namespace", "name": script.name},
         "outputs": [{"name": "phase", "valueFrom": "output.value.status.phase"}],
     });
     let write = json!({

@@ -9,7 +9,7 @@ use crate::generate::manifests::{
     annotated, claim, component, config_map, custom_kind, failing, job, member_cluster, namespace, never_starting,
     object, policy, stateful_set, workload,
 };
-use crate::id::{CLAIM, CONFIRM, CRD, EDITED, Id, KEEP, PUBLISH_VERSION, annotation, items, marks};
+use crate::id::{CLAIM, CONFIRM, CRD, EDITED, FINALIZER, Id, KEEP, PUBLISH_VERSION, annotation, items, marks};
 use crate::scenario::{Fault, Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
@@ -253,7 +253,7 @@ fn drift(stage: &mut Stage) -> Vec<Step> {
 }
 
 fn toggle_finalizer(stage: &mut Stage) -> Vec<Step> {
-    let finalizers = stage.dice.subset(&["simulator.test/operator"], 40);
+    let finalizers = stage.dice.subset(&[FINALIZER], 40);
     vec![Step::Do(User::Operator, Operation::Tamper(settings(stage), json!({"metadata": {"finalizers": finalizers}})))]
 }
 

@@ -1,0 +1,89 @@
+//! The rules for updates that destroy data, and for the values that a rollback keeps.
+
+use super::Episode;
+use super::parent::{APPLICATION, Parent, database, in_phase, shop, shop_ids, versioned};
+use super::script::Script;
+use crate::generate::manifests::{claim, component, object, policy, workload};
+use crate::id::{CLAIM, Id};
+use crate::scenario::{Operation, User};
+use serde_json::{Value, json};
+
+pub const EPISODES: &[Episode] = &[
+    Episode::new("scale-down", scale_down),
+    Episode::new("added-replicas", added_replicas),
+    Episode::new("recreated-claim", recreated_claim),
+    Episode::new("lasting-values", lasting_values),
+];
+
+fn scaled(script: &Script, replicas: u32, when_scaled: &str) -> [Value; 1] {
+    let mut set = database(script, "Retain", None);
+    set["spec"]["replicas"] = replicas.into();
+    set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] = when_scaled.into();
+    [set]
+}
+
+/// An update does not scale a marked claim away, whichever version has the policy that deletes it.
+fn scale_down(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let initial = script.dice.pick(&["Retain", "Delete"]);
+    parent.deploy(script, &scaled(script, 2, initial));
+    script.mark(&script.id(CLAIM, "state-db-1"));
+    for (when_scaled, replicas) in [("Delete", 2), ("Retain", 1)] {
+        script.apply(parent.declaring(&scaled(script, 1, when_scaled)));
+        script.expect(&script.id("StatefulSet", "db"), json!({"spec": {"replicas": replicas}}));
+    }
+}
+
+/// With `--semantics 0.5`, an edit removes only the claims of declared replicas, and not of those that were added.
+fn added_replicas(script: &mut Script) {
+    let parent = Parent::pick(script);
+    parent.deploy(script, &scaled(script, 3, "Delete"));
+    parent.deploy(script, &scaled(script, 2, "Delete"));
+    let added = script.id(CLAIM, "state-db-2");
+    script.expect_existence(&added, false);
+    script.patch(&script.id("StatefulSet", "db"), json!({"spec": {"replicas": 3}}));
+    if script.is_strict() {
+        script.expect_existence(&added, true);
+        script.stays(&added);
+        script.apply(parent.declaring(&scaled(script, 1, "Delete")));
+    }
+}
+
+/// `recreateFields` does not replace a marked claim.
+fn recreated_claim(script: &mut Script) {
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    let rule = json!({"selector": {"resourceTypes": [CLAIM]}, "strategy": {"recreateFields": ["spec.accessModes"]}});
+    parent.policies = vec![policy("update", "resource-update", json!({"rules": [rule]}))];
+    let mut data = [claim(&script.path("data"))];
+    let id = Id::of(&data[0]);
+    parent.deploy(script, &data);
+    let is_marked = script.dice.percent(70);
+    if is_marked {
+        script.mark(&id);
+    }
+    data[0]["spec"]["accessModes"] = json!(["ReadWriteMany"]);
+    script.apply(parent.declaring(&data));
+    script.expect(&id, json!({"spec": {"accessModes": [if is_marked { "ReadWriteOnce" } else { "ReadWriteMany" }]}}));
+}
+
+/// A rollback keeps the growth of a claim, and the replicas that an autoscaler has set.
+fn lasting_values(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let web = script.id("Deployment", "web");
+    script.patch(&Id::new("StorageClass", "standard"), json!({"allowVolumeExpansion": true}));
+    let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"});
+    let spec = json!({"scaleTargetRef": target, "maxReplicas": 5});
+    script.prepare([object("HorizontalPodAutoscaler", &script.path("web"), json!({"spec": spec}))]);
+    for version in ["1", "2"] {
+        let mut data = claim("data");
+        data["spec"]["resources"]["requests"]["storage"] = format!("{version}Gi").into();
+        let main = component("main", vec![data, workload("Deployment", "web", &format!("web:{version}"))]);
+        script.apply(shop(script, json!({"components": [versioned("settings", version), main]})));
+        script.expect(&application, in_phase("running"));
+    }
+    script.patch(&web, json!({"spec": {"replicas": 2}}));
+    script.never(&web, json!({"spec": {"replicas": 1}}));
+    script.act(User::Admin, Operation::Rollback(application));
+    script.expect_version(&settings, "1");
+    script.expect(&web, json!({"spec": {"template": {"spec": {"containers": [{"image": "web:1"}]}}}}));
+}
