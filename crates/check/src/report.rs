@@ -106,7 +106,7 @@ pub fn junit(input: &Input, outcome: &Outcome) -> String {
     outcome.findings.iter().for_each(|finding| by_manifest.entry(finding.manifest).or_default().push(finding));
     let files = by_manifest.remove(&None).into_iter().flatten().map(|f| (f.file.as_str(), f.file.clone(), vec![f]));
     let objects = input.manifests.iter().enumerate().map(|(index, manifest)| {
-        let name = format!("{}/{}", manifest.value.namespace(), manifest.name());
+        let name = manifest.unknowns.restore(&format!("{}/{}", manifest.value.namespace(), manifest.name()));
         let name = format!("{} {}", manifest.kind(), name.trim_start_matches('/'));
         (manifest.file(), name, by_manifest.remove(&Some(index)).unwrap_or_default())
     });

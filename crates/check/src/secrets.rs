@@ -244,6 +244,14 @@ pub(crate) fn mask_values(message: &str, values: Value) -> String {
     Secrets::of(std::iter::empty(), [&secret_of(values)]).mask(message, &quoted_bytes(message, b'"'))
 }
 
+/// Masks some values in the name of an object. A template may have changed their case.
+pub(crate) fn mask_name(name: &str, values: &[String]) -> String {
+    let forms = values.iter().flat_map(|value| [value.clone(), value.to_lowercase()]);
+    forms
+        .filter(|form| form.len() >= MIN_WORD_LENGTH && name.contains(form))
+        .fold(name.to_owned(), |name, form| name.replace(&form, MASK))
+}
+
 /// Returns a value in base64, for each of the three offsets that it can have in a longer text.
 fn encodings(value: &str) -> [String; 3] {
     [0, 1, 2].map(|offset| {

@@ -42,6 +42,13 @@ impl Unknowns {
         placeholder
     }
 
+    /// Makes reports show another text in place of a known one.
+    pub fn conceal(&mut self, text: &str, shown: &str) {
+        if text != shown {
+            self.originals.insert(0, (text.to_owned(), shown.to_owned()));
+        }
+    }
+
     /// Adds the placeholders of an object that this one is made from.
     pub fn inherit(&mut self, other: &Unknowns) {
         self.originals.extend_from_slice(&other.originals);

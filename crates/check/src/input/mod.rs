@@ -13,7 +13,7 @@ use crate::finding::{Diagnostic, Finding, Severity};
 use crate::inventory::Deployer;
 use crate::inventory::phase::Phase;
 use crate::unknown::Unknowns;
-use crate::{credentials, parallel};
+use crate::{credentials, parallel, secrets};
 use object::Value;
 use object::internal::version::Version;
 use origin::Origin;
@@ -54,8 +54,12 @@ pub struct Manifest {
     pub(crate) is_of_release: bool,
     /// Whether it comes from the `crds` directory of a chart.
     pub(crate) is_chart_crd: bool,
-    /// Whether it is a Job whose name has the revision of its Helm release.
-    pub(crate) is_named_after_revision: bool,
+    /// Whether the next revision of its Helm release has no object of its name.
+    pub(crate) ends_with_revision: bool,
+    /// Whether it is a Secret whose chart generates other values in each rendering. It is set only for a review.
+    pub(crate) has_generated_data: bool,
+    /// Whether it is a Namespace that Argo CD applies for `managedNamespaceMetadata`, and never deletes.
+    pub(crate) is_untracked: bool,
     /// Its chart renders it only if the cluster has some of these APIs, which the repository does not show.
     pub(crate) assumed_apis: Vec<String>,
     /// Set for Helm's output that is piped or named in a review with `--previous`.
@@ -130,13 +134,14 @@ pub(crate) fn is_namespaced(object: &Value) -> Option<bool> {
     resource.map(|resource| resource.namespaced).or(is_crd(object).then_some(false))
 }
 
-/// Returns the path of the spec of a Pod, or of the Pod template of a built-in workload.
+/// Returns the path of the spec of a Pod, or of the Pod template of a workload. A custom resource can be one too.
 pub(crate) fn pod_spec_path(object: &Value) -> Option<&'static [&'static str]> {
+    const TEMPLATE: &[&str] = &["spec", "template", "spec"];
     match type_of(object) {
         ("", _, "Pod") => Some(&["spec"]),
         ("batch", _, "CronJob") => Some(&["spec", "jobTemplate", "spec", "template", "spec"]),
-        ("apps" | "batch", ..) => Some(&["spec", "template", "spec"]),
-        _ => None,
+        ("apps" | "batch", ..) => Some(TEMPLATE),
+        _ => object.at(TEMPLATE)?.get("containers").map(|_| TEMPLATE),
     }
 }
 
@@ -166,7 +171,9 @@ impl Manifest {
             preconditions: Vec::new(),
             is_of_release: false,
             is_chart_crd: false,
-            is_named_after_revision: false,
+            ends_with_revision: false,
+            has_generated_data: false,
+            is_untracked: false,
             assumed_apis: Vec::new(),
             helm_output: None,
         }
@@ -184,6 +191,13 @@ impl Manifest {
 
     pub(crate) fn qualified_name(&self) -> String {
         self.unknowns.restore(&qualified_name(&self.value))
+    }
+
+    /// Masks the values of Secrets that a build has copied to its name or its namespace, wherever a report has those.
+    pub(crate) fn conceal_in_names(&mut self, values: &[String]) {
+        for name in [self.value.name(), self.value.namespace()] {
+            self.unknowns.conceal(name, &secrets::mask_name(name, values));
+        }
     }
 
     /// Sets the namespace, unless the object has one or cannot have one.

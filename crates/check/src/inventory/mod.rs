@@ -93,7 +93,7 @@ impl Inventory {
             (!deployer.site.is_cluster, &deployer.site.name, &deployer.name, deployer.doubt.is_some())
         }
         let mut listings: BTreeMap<_, _> = self.deployers.iter().map(|it| (key(it), it.listing())).collect();
-        for manifest in self.input.manifests.iter().filter(|manifest| manifest.phase != Some(phase::Phase::Upgrade)) {
+        for manifest in self.input.manifests.iter().filter(|manifest| manifest.phase <= Some(phase::Phase::Install)) {
             for deployer in &manifest.deployers {
                 let listing = listings.entry(key(deployer)).or_insert_with(|| deployer.listing());
                 listing.objects.push(manifest.qualified_name());

@@ -1,13 +1,14 @@
 //! Pairs the entries of two revisions of a repository.
 
 use super::{Deployer, Entry, Site, Tool, identity};
+use crate::input::files::KUSTOMIZATIONS;
 use crate::input::is_namespaced;
 use crate::input::origin::Origin;
 use crate::repository::fields::given;
 use object::json;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The entries and the deployers of one revision.
@@ -46,21 +47,23 @@ impl<'a> Pairing<'a> {
         if old.entries.is_empty() {
             return pairing;
         }
-        // A file that has left its kustomization is no successor of the object that it used to define. An object
-        // without a name is recognized by its content.
-        let key = |Entry { manifest, deployer, .. }: &Entry<'a>| {
+        // An object without a name is recognized by its content.
+        let key = |Entry { manifest, .. }: &Entry<'a>| {
             let content = manifest.name().is_empty().then(|| json::to_string(&manifest.value));
             let [group, kind, namespace, _] = identity(&manifest.value, namespace);
-            ([group, kind, namespace, manifest.name()], content, deployer.is_unreached())
+            ([group, kind, namespace, manifest.name()], content)
         };
         let mut by_identity: HashMap<_, Vec<usize>> = HashMap::new();
         for (position, entry) in old.entries.iter().enumerate() {
             by_identity.entry(key(entry)).or_default().push(position);
         }
         pairing.dropped = dropped_roots(old, new);
-        let of_entry = |entry| by_identity.get(&key(entry)).filter(|_| !pairing.is_dropped(entry.deployer));
-        let namesakes: Vec<&[usize]> =
-            new.entries.iter().map(|entry| of_entry(entry).map_or(&[][..], Vec::as_slice)).collect();
+        let of_entry = |entry: &Entry<'a>| {
+            let all = by_identity.get(&key(entry)).filter(|_| !pairing.is_dropped(entry.deployer));
+            let positions = all.into_iter().flatten().copied();
+            positions.filter(|position| may_succeed(&old.entries[*position], entry, new)).collect()
+        };
+        let namesakes: Vec<Vec<usize>> = new.entries.iter().map(of_entry).collect();
         pairing.renamed = renamed_sites(old, new, &namesakes);
         pairing.follow_destinations(old, new);
 
@@ -91,7 +94,7 @@ impl<'a> Pairing<'a> {
             }
         }
         let roots: HashSet<_> = new.deployers.iter().filter_map(|deployer| deployer.root_file.as_ref()).collect();
-        for ((entry, candidates), previous) in new.entries.iter().zip(namesakes).zip(&mut pairing.previous) {
+        for ((entry, candidates), previous) in new.entries.iter().zip(&namesakes).zip(&mut pairing.previous) {
             let may_have_moved = |position: &&usize| {
                 let Entry { manifest, deployer, .. } = old.entries[**position];
                 // A kustomization or a chart that still exists prunes the object, wherever its file is now.
@@ -178,6 +181,25 @@ impl<'a> Pairing<'a> {
     }
 }
 
+/// Returns whether an entry can be the current version of a namesake. A file that has left its deployer or its
+/// kustomization is no successor of the object that it used to define. One that the user applied by hand still is, unless
+/// a kustomization beside it now omits it.
+fn may_succeed(before: &Entry, after: &Entry, new: Revision) -> bool {
+    let is_plain_root = |Entry { manifest, deployer, .. }: &Entry| {
+        deployer.tool == Tool::User && !deployer.site.is_cluster && matches!(manifest.origin, Origin::File)
+    };
+    let is_omitted = |file: &PathBuf| {
+        let mut beside = KUSTOMIZATIONS.iter().map(|name| file.with_file_name(name));
+        beside.any(|kustomization| new.deployers.iter().any(|deployer| deployer.files.contains(&kustomization)))
+    };
+    match [before, after].map(|entry| entry.deployer.is_unreached()) {
+        [false, true] => {
+            is_plain_root(before) && is_plain_root(after) && !after.deployer.root_file.as_ref().is_some_and(is_omitted)
+        }
+        [was_unreached, is_unreached] => was_unreached == is_unreached,
+    }
+}
+
 /// Returns the files of the new roots that the previous revision deployed as a part of something else. A bootstrap
 /// applies its own root, so that is still deployed.
 fn dropped_roots<'a>(old: Revision<'a>, new: Revision<'a>) -> HashSet<&'a Path> {
@@ -198,7 +220,7 @@ fn is_remote(deployer: &Deployer) -> bool {
 
 /// Matches the sites that only one revision has, by the end of their names and then by their common objects. Sites are
 /// named after directories, which can move, and which differ anyway between two copies of a repository.
-fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[&[usize]]) -> HashMap<&'a Site, &'a Site> {
+fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[Vec<usize>]) -> HashMap<&'a Site, &'a Site> {
     let (old_sites, new_sites) = (old.sites(), new.sites());
     // The name of an Application's destination is no path, so another name is another cluster.
     let fixed: HashSet<&Site> =

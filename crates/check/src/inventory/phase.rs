@@ -2,16 +2,19 @@
 
 use super::pairing::{Pairing, Revision};
 use super::{Deployer, Entry, Site, Tool, identity};
+use crate::input::Manifest;
 use crate::review::loss::is_data;
 use object::json;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// The Helm action that renders a chart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Phase {
     Install,
     Upgrade,
+    /// The upgrade after that one. It has only the objects that differ because of `.Release.Revision`.
+    NextRevision,
 }
 
 /// A release in one revision.
@@ -44,6 +47,7 @@ fn excluded<'a>(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> [HashS
     };
     let mut of_previous = HashSet::new();
     for (key, before) in &previous {
+        of_previous.extend(before.only_in(Phase::NextRevision, old));
         if current.get(key).is_some_and(|after| is_unchanged(before, after)) {
             of_previous.extend(before.only_in(Phase::Upgrade, old));
             continue;
@@ -65,7 +69,22 @@ fn excluded<'a>(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> [HashS
         let is_upgraded = previous
             .get(key)
             .is_some_and(|before| !is_unchanged(before, after) && !before.deployer.is_uninstalled_by(after.deployer));
-        of_current.extend(after.only_in(if is_upgraded { Phase::Install } else { Phase::Upgrade }, new));
+        let later = after.only_in(Phase::NextRevision, new);
+        if !is_upgraded {
+            of_current.extend(after.only_in(Phase::Upgrade, new).into_iter().chain(later));
+            continue;
+        }
+        let manifest = |position: usize| new.entries[position].manifest;
+        let replaced: HashSet<_> =
+            later.iter().map(|position| identity(&manifest(*position).value, namespace)).collect();
+        of_current.extend(after.positions.iter().filter(|position| {
+            let Manifest { phase, ends_with_revision, value, .. } = manifest(**position);
+            match phase {
+                Some(Phase::Install) => true,
+                Some(Phase::NextRevision) => false,
+                Some(Phase::Upgrade) | None => *ends_with_revision || replaced.contains(&identity(value, namespace)),
+            }
+        }));
     }
     [of_previous, of_current]
 }

@@ -44,9 +44,8 @@ impl Deployer {
             return Request { method: Method::Create, update: Update::Skip };
         }
         let request = self.request_for(&manifest.value);
-        // An upgrade replaces it with an object of another name, but `helm template` always renders revision 1.
-        let is_replaced = self.is_release() && manifest.is_named_after_revision;
-        if is_replaced { Request { update: Update::Force, ..request } } else { request }
+        // An upgrade replaces it with an object of another name. Without a review, both sides have revision 1.
+        if manifest.ends_with_revision { Request { update: Update::Force, ..request } } else { request }
     }
 
     /// Returns the method with which it updates one of its objects. A HelmRelease has separate settings for upgrades.

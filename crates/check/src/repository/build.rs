@@ -20,6 +20,8 @@ use std::path::{Path, PathBuf};
 #[derive(Default)]
 pub(super) struct Build {
     pub manifests: Vec<Manifest>,
+    /// The Namespace that an Application applies in addition to its sources.
+    pub managed_namespace: Option<Manifest>,
     pub findings: Vec<Finding>,
     /// The inputs, which are not validated alone.
     pub covered: HashSet<PathBuf>,

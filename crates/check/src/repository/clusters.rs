@@ -4,7 +4,7 @@ use super::deployments::{Deployments, Node, site_below};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
-use super::{Build, Built, Context, argo, flux, interim, snapshot, source_paths};
+use super::{Build, Built, Context, argo, flux, interim, marks, snapshot, source_paths};
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::files::{self, KUSTOMIZATIONS};
@@ -68,7 +68,10 @@ pub(super) fn assemble(
     let disabled: HashMap<_, _> = options.into_iter().filter_map(|it| Some((it, it.severity(objects())?))).collect();
     let has_policy = |node: &Node| node.deployer.object.at(&["spec", "syncPolicy", "applicationsSync"]).is_some();
     let has_own_policy = live().any(has_policy) && argo::allows_own_policy(objects());
+    let has_long_names = live().any(|node| marks::has_long_name(&node.deployer));
+    let tracking_methods = if has_long_names { marks::tracking_methods(objects()) } else { Vec::new() };
 
+    let mut managed = Vec::new();
     let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
     let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
     let mut listed = Vec::new();
@@ -127,11 +130,14 @@ pub(super) fn assemble(
             }
             flux::report_variables(&flux, unset, &declared, &installation, &mut missing_sources, &mut node.build);
         }
+        node.build.findings.extend(marks::report_long_name(context, &deployer, &tracking_methods));
         for finding in node.build.findings.drain(..) {
             let is_of_declaration = deployer.place.as_ref().is_some_and(|place| place.source().name == finding.file);
             findings.push((finding, if is_of_declaration { doubt_of_declaration } else { deployer.doubt }));
         }
         node.build.manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
+        let namespace = node.build.managed_namespace.take();
+        managed.extend(namespace.map(|namespace| Manifest { deployers: vec![deployer.clone()], ..namespace }));
         all.append(node.build);
         listed.push(deployer.clone());
         deployers.insert(position, deployer);
@@ -147,6 +153,7 @@ pub(super) fn assemble(
             ..finding
         });
     }
+    marks::add_namespaces(managed, &mut all.manifests);
     all.deduplicate();
     all.secrets.extend(declared.secrets().cloned());
     let written: Vec<&Manifest> = files.iter().flat_map(Written::manifests).collect();

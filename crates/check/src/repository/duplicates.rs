@@ -24,7 +24,7 @@ pub(super) fn in_release(manifests: &[Manifest]) -> Vec<Finding> {
 
 /// Checks plain files. Those of one directory may be alternatives, and different directories usually are.
 pub(super) fn in_files(manifests: &[Manifest]) -> Vec<Finding> {
-    let plain = manifests.iter().filter(|manifest| matches!(manifest.origin, Origin::File));
+    let plain = manifests.iter().filter(|manifest| matches!(manifest.origin, Origin::File) && !manifest.is_untracked);
     let pairs = repeated(plain, |manifest| manifest.file().rsplit_once('/').map_or("", |(directory, _)| directory));
     let severity = |a: &Manifest, b: &Manifest| {
         if Arc::ptr_eq(a.place.source(), b.place.source()) { Severity::Warning } else { Severity::Note }

@@ -15,6 +15,7 @@ mod helm;
 mod inflation;
 mod interim;
 mod kustomize;
+mod marks;
 mod other_tools;
 mod paths;
 mod plan;
@@ -38,6 +39,7 @@ pub(crate) use other_tools::is_generator;
 pub(crate) use paths::shared_depth;
 pub use pull::{PullError, PullOptions, Pulled, pull};
 pub(crate) use references::{data, is_filled_by_controller};
+pub(crate) use sources::deploying_tool;
 pub use variables::is_variable_name;
 
 use crate::coverage::{Coverage, Gap};

@@ -115,6 +115,9 @@ impl References {
         match copies.first().zip(texts.first()).filter(|_| texts.windows(2).all(|pair| pair[0] == pair[1])) {
             Some((copy, Some((_, Some(text))))) => {
                 release.unknowns.inherit(&copy.unknowns);
+                if kind == "Secret" {
+                    release.secret_values.push(object::yaml::parse(text.as_bytes()).unwrap_or_default());
+                }
                 // A finding quotes its line, so it must not point into a Secret.
                 let place =
                     if kind == "Secret" { owner.place(&source.field) } else { copy.place.child("data").child(key) };

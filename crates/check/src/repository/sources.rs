@@ -7,7 +7,7 @@ use super::flux::{self, Kustomization, Scan};
 use super::helm::{self, Owner, Release};
 use super::plan::{Plan, Planner, kustomization_file};
 use super::references::References;
-use super::{Build, Context, kustomize, paths, understood, vela};
+use super::{Build, Context, kustomize, marks, paths, understood, vela};
 use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::files::File;
@@ -83,13 +83,18 @@ pub(super) struct Declared<'a> {
 
 /// Returns the controller that deploys an object's declaration.
 pub(super) fn tool_of(manifest: &Manifest) -> Option<Tool> {
+    deploying_tool(&manifest.value)
+}
+
+/// Like [`tool_of`], for an object without a position.
+pub(crate) fn deploying_tool(object: &Value) -> Option<Tool> {
     let is_chart = |component| text(component, &["type"]) == "helmchart";
-    match type_of(&manifest.value) {
+    match type_of(object) {
         ("kustomize.toolkit.fluxcd.io", _, "Kustomization") => Some(Tool::Flux),
         ("argoproj.io", _, "Application") => Some(Tool::Argo),
         ("argoproj.io", _, "ApplicationSet") => Some(Tool::ArgoSet),
         ("helm.toolkit.fluxcd.io", _, "HelmRelease") => Some(Tool::Helm),
-        ("core.oam.dev", _, "Application") if list(&manifest.value, &["spec", "components"]).iter().any(is_chart) => {
+        ("core.oam.dev", _, "Application") if list(object, &["spec", "components"]).iter().any(is_chart) => {
             Some(Tool::Helm)
         }
         _ => None,
@@ -209,7 +214,7 @@ impl<'a> Declared<'a> {
                 declared.add_releases(context, release);
             }
             Tool::Helm | Tool::User => {
-                let releases = vela::releases(references, manifest, &mut declared.build);
+                let releases = vela::releases(context, references, manifest, &mut declared.build);
                 declared.add_releases(context, releases);
             }
         }
@@ -303,6 +308,7 @@ impl<'a> Declared<'a> {
         let targets = argo::targets(context, manifest, application, &mut self.build);
         self.deployer.doubt = self.deployer.doubt.max(application.doubt).max(self.build.doubt);
         self.deployer.cluster_selectors.clone_from(&application.cluster_selectors);
+        self.build.managed_namespace = marks::managed_namespace(manifest, &self.deployer);
         self.deployer.requires_namespace = !application.is_approximate;
         if application.is_approximate {
             self.build.opaque(Opaque::Values, Vec::new());

@@ -1,15 +1,19 @@
 //! The `helmchart` components of Applications.
 
-use super::Build;
 use super::fields::{given, is_true, list, merge, scalar, text};
 use super::helm::{Location, Owner, Release, RemoteChart, Values};
 use super::references::{References, ValuesSource, reference};
-use super::wildcard;
+use super::{Build, Context, wildcard};
 use crate::input::Manifest;
 use object::Value;
 
 /// Returns a release for each component, and one for each entry of an `override` policy that changes its properties.
-pub(super) fn releases(references: &References, manifest: &Manifest, build: &mut Build) -> Vec<Release> {
+pub(super) fn releases(
+    context: &Context<'_>,
+    references: &References,
+    manifest: &Manifest,
+    build: &mut Build,
+) -> Vec<Release> {
     let mut releases = Vec::new();
     let components = list(&manifest.value, &["spec", "components"]).iter().enumerate();
     for (index, component) in components.filter(|(_, it)| text(it, &["type"]) == "helmchart") {
@@ -23,6 +27,9 @@ pub(super) fn releases(references: &References, manifest: &Manifest, build: &mut
             owner.title = format!("component {name} of {}", owner.title);
             let mut release = release(references, &owner, name, &properties, build);
             release.values.splice(..0, lacks_values.then_some(Values::Unknown));
+            if context.sources.reviews {
+                release.upgrade_flags = Some([&release.flags[..], &["--is-upgrade".to_owned()]].concat());
+            }
             releases.push(release);
         }
     }

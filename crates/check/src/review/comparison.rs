@@ -52,7 +52,8 @@ impl<'a> Comparison<'a, '_> {
     /// Lists the objects that are added, changed or recreated.
     fn compare_current_objects(&mut self) {
         let review = self.review;
-        let applied: HashSet<_> = review.new.entries.iter().map(|it| (key(it.deployer), review.identity(it))).collect();
+        let tracked = review.new.entries.iter().filter(|entry| entry.deployer.tracks(entry.manifest));
+        let applied: HashSet<_> = tracked.map(|it| (key(it.deployer), review.identity(it))).collect();
         let confidential = self.confidential_inputs();
         // Their objects may have been in the previous input that could not be built.
         let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
@@ -69,13 +70,13 @@ impl<'a> Comparison<'a, '_> {
             };
             let (old, new) = (&before.manifest.value, &entry.manifest.value);
             let is_untracked = before.deployer.tracks(before.manifest) && !entry.deployer.tracks(entry.manifest);
-            if is_untracked && matches!(self.fate(before, false), Fate::Deleted(_)) {
+            let is_applied = applied.contains(&(review.key_of_previous(before.deployer), review.identity(before)));
+            if is_untracked && !is_applied && matches!(self.fate(before, false), Fate::Deleted(_)) {
                 let cause = format!("it leaves the manifest of {}, which deletes it", before.deployer.name);
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, &cause));
                 continue;
             }
-            let is_retained = before.deployer.is_succeeded_by(entry.deployer)
-                || applied.contains(&(review.key_of_previous(before.deployer), review.identity(before)));
+            let is_retained = before.deployer.is_succeeded_by(entry.deployer) || is_applied;
             let fate = self.fate(before, is_retained);
             if fate == Fate::Deleted(Trigger::Selector) {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, DESELECTED));

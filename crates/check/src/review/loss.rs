@@ -5,7 +5,7 @@ use crate::input::{is_namespaced, qualified_name, type_of};
 use crate::inventory::Entry;
 use crate::platform;
 use crate::repository::fields::{entries, list, nodes, text};
-use crate::repository::{is_filled_by_controller, is_generator};
+use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
 use crate::unknown::has_placeholder;
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
@@ -23,22 +23,38 @@ const STORAGE_KEYS: [&str; 7] = [
     "volumeClaimTemplates",
 ];
 
-/// The groups whose custom resources only configure something or can be derived again, unless they request storage. The
-/// deletion of any other custom resource has an unknown effect.
-const STATELESS_GROUPS: [&str; 16] = [
+/// The endings of the keys with which custom resources set their number of members.
+const COUNT_KEYS: [&str; 8] = ["count", "instances", "members", "nodes", "replicas", "servers", "shards", "size"];
+
+/// The groups, or single kinds of a group, that only configure something or can be derived again, unless they request
+/// storage. The deletion of any other custom resource has an unknown effect. No field tells the two apart.
+const STATELESS: &[&str] = &[
+    "argoproj.io/AnalysisTemplate",
+    "argoproj.io/AppProject",
+    "argoproj.io/ClusterAnalysisTemplate",
+    "argoproj.io/ClusterWorkflowTemplate",
+    "argoproj.io/CronWorkflow",
+    "argoproj.io/EventSource",
+    "argoproj.io/Rollout",
+    "argoproj.io/Sensor",
+    "argoproj.io/WorkflowTemplate",
     "autoscaling.k8s.io",
     "bitnami.com",
     "cert-manager.io",
     "cilium.io",
+    "core.oam.dev",
     "gateway.envoyproxy.io",
     "gateway.networking.k8s.io",
+    "image.toolkit.fluxcd.io",
     "keda.sh",
     "metallb.io",
     "monitoring.coreos.com",
     "networking.istio.io",
+    "notification.toolkit.fluxcd.io",
     "route.openshift.io",
     "secrets-store.csi.x-k8s.io",
     "security.istio.io",
+    "source.toolkit.fluxcd.io",
     "traefik.containo.us",
     "traefik.io",
     tenancy::api::GROUP,
@@ -59,7 +75,8 @@ pub(super) fn of_deletion(old: &Entry, cause: &str, renderings: &Renderings) -> 
         let Some(objects) = renderings.before(old) else { return Some(Loss::Unknown) };
         return of_rendered(&objects, &[], |names| format!("{cause}, together with {names}"));
     }
-    match data_in(object) {
+    let generated = old.manifest.has_generated_data && !old.deployer.runs_as_hook(object);
+    match data_in(object).or(generated.then_some("the values that its chart has generated")) {
         Some(data) if !may_create_data(object) => Some(Loss::Data(format!("{cause}, together with {data}"))),
         _ => may_own_data(object).then_some(Loss::Unknown),
     }
@@ -114,15 +131,21 @@ fn of_rendered(before: &[Value], after: &[Value], explain: impl FnOnce(&str) -> 
     before.iter().any(is_unknown).then_some(Loss::Unknown)
 }
 
-/// Returns whether an update changes or removes a setting for the volumes of a custom resource, other than by raising a size.
+/// Returns whether an update changes or removes a setting for the volumes of a custom resource, other than by raising a
+/// size, or lowers the number of members that have those volumes.
 fn alters_storage(old: &Value, new: &Value) -> bool {
     let Some(spec) = old.get("spec").filter(|_| has_unknown_controller(old)) else { return false };
+    let may_lose_claims = requests_storage(spec) && scaling_policy(new) != "Retain";
     let amount = |value: Option<&Value>| Quantity::parse(value?.as_str()?).ok();
     diff::differences("", spec, new.get("spec").unwrap_or(&Value::Null)).iter().any(|difference| {
         let is_raised =
             amount(difference.old).zip(amount(difference.new)).is_some_and(|(before, after)| before <= after);
         let is_of_storage = difference.field.split(['.', '[']).any(|key| STORAGE_KEYS.contains(&key));
-        is_of_storage && difference.old.is_some() && !is_raised
+        // Most operators default to one member.
+        let [before, after] = [difference.old, difference.new].map(|side| side.map_or(Some(1), Value::as_int));
+        let is_lowered = before.zip(after).is_some_and(|(before, after)| after < before);
+        let is_count = COUNT_KEYS.iter().any(|key| difference.field.to_lowercase().ends_with(key));
+        is_of_storage && difference.old.is_some() && !is_raised || may_lose_claims && is_count && is_lowered
     })
 }
 
@@ -150,7 +173,7 @@ pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_force
         "metadata.name" | "metadata.namespace" => is_parent || is_data || may_own_data(object),
         _ if !field.starts_with("spec.") => false,
         _ if is_parent || is_data && is_forced => true,
-        "spec.replicas" | "spec.ordinals.start" => has_claims(&key(object), object) && may_delete_when_scaled(object),
+        "spec.replicas" | "spec.ordinals.start" => has_claims_per_replica(object) && may_delete_when_scaled(object),
         _ => false,
     }
 }
@@ -165,7 +188,7 @@ pub(super) fn may_create_data(object: &Value) -> bool {
         (tenancy::api::GROUP, _, "TenantResource" | "GlobalTenantResource") => {
             list(object, &["spec", "resources"]).iter().any(replicates_data)
         }
-        _ if !has_unknown_controller(object) => false,
+        _ if !has_unknown_controller(object) || is_stateless(object) => false,
         _ => is_generator(object) || object.get("spec").is_some_and(|spec| describes_objects(spec, object)),
     }
 }
@@ -175,15 +198,27 @@ fn may_own_data(object: &Value) -> bool {
     match type_of(object) {
         ("", _, "Secret") => is_filled_by_controller(object),
         ("external-secrets.io", ..) => nodes(object, |_, _| false).any(|(key, _)| key == "generatorRef"),
-        (group, ..) => may_create_data(object) || has_unknown_controller(object) && !STATELESS_GROUPS.contains(&group),
+        _ => may_create_data(object) || has_unknown_controller(object) && !is_stateless(object),
     }
 }
 
-/// Returns whether an object is a custom resource, other than one of the deployment tools that are followed.
+/// Returns whether an object is a custom resource whose objects are neither built nor rendered here.
 fn has_unknown_controller(object: &Value) -> bool {
-    let group = type_of(object).0;
-    let is_followed = group.ends_with(".toolkit.fluxcd.io") || ["argoproj.io", "core.oam.dev"].contains(&group);
-    !is_followed && is_namespaced(object).is_none()
+    is_namespaced(object).is_none() && deploying_tool(object).is_none() && !platform::is_application(object)
+}
+
+fn is_stateless(object: &Value) -> bool {
+    let (group, _, kind) = type_of(object);
+    STATELESS.iter().any(|entry| *entry == group || entry.split_once('/') == Some((group, kind)))
+}
+
+/// Returns whether an operator creates volumes for a custom resource.
+fn has_operator_storage(object: &Value) -> bool {
+    has_unknown_controller(object) && object.get("spec").is_some_and(requests_storage)
+}
+
+fn has_claims_per_replica(object: &Value) -> bool {
+    has_claims(&key(object), object) || has_operator_storage(object)
 }
 
 /// Returns whether the spec of a custom resource names a chart or a repository, or contains the manifest of some data.
@@ -239,8 +274,7 @@ fn key(object: &Value) -> ObjectKey {
 fn data_in(object: &Value) -> Option<&'static str> {
     if !is_data(object) {
         // The claims that an operator creates for a custom resource usually have it as their owner.
-        let has_storage = has_unknown_controller(object) && object.get("spec").is_some_and(requests_storage);
-        return has_storage.then_some("the storage that its operator may delete");
+        return has_operator_storage(object).then_some("the storage that its operator may delete");
     }
     Some(match type_of(object).2 {
         "PersistentVolumeClaim" => "the content of its volume",
@@ -251,20 +285,22 @@ fn data_in(object: &Value) -> Option<&'static str> {
     })
 }
 
-/// Returns whether a part of a custom resource configures volumes. An embedded manifest is an object of its own.
+/// Returns whether a part of a custom resource configures lasting volumes. An embedded manifest is an object of its own.
 fn requests_storage(value: &Value) -> bool {
-    let mut children = entries(value, &[]).map(|(_, field)| field).chain(list(value, &[]));
+    let mut children =
+        entries(value, &[]).filter(|(key, _)| *key != "ephemeral").map(|(_, field)| field).chain(list(value, &[]));
     STORAGE_KEYS.iter().any(|key| value.get(key).is_some())
         || children.any(|child| child.get("apiVersion").is_none() && requests_storage(child))
 }
 
-/// Returns the loss from scaling a StatefulSet down. `autoscalers` returns its previous and its current autoscaler.
+/// Returns the loss from scaling down a StatefulSet, or a custom resource with its retention policy.
+/// `autoscalers` returns its previous and its current autoscaler.
 pub(super) fn of_scaling<'a>(
     old: &Value,
     new: &Value,
     autoscalers: impl FnOnce() -> [Option<&'a Value>; 2],
 ) -> Option<Loss> {
-    if !may_delete_when_scaled(new) || !has_claims(&key(old), old) {
+    if !may_delete_when_scaled(new) || !has_claims_per_replica(old) {
         return None;
     }
     let [before, after] = [old, new].map(|object| {
@@ -315,6 +351,10 @@ fn count(object: &Value, key: &str) -> Option<i64> {
 }
 
 fn may_delete_when_scaled(object: &Value) -> bool {
-    let policy = text(object, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]);
+    let policy = scaling_policy(object);
     policy == "Delete" || has_placeholder(policy)
+}
+
+fn scaling_policy(object: &Value) -> &str {
+    text(object, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"])
 }

@@ -8,6 +8,7 @@ mod generators;
 pub(crate) mod loss;
 mod obstacles;
 mod project;
+mod quotas;
 mod renderings;
 mod uncompared;
 mod volumes;

@@ -4,7 +4,7 @@ use super::fate::Successors;
 use super::project::Projects;
 use super::waits::{self, Waits};
 use super::watched::Watched;
-use super::{Change, Review, is_accepted, names, volumes};
+use super::{Change, Review, is_accepted, names, quotas, volumes};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::is_crd;
 use crate::inventory::{Entry, Extent, Site, Tool, Update};
@@ -24,6 +24,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     let [old_waits, waits] = [review.old, review.new].map(|revision| Waits::new(revision.deployers));
     let mut late = waits::late_prerequisites(review, &waits);
     let mut abandoned = volumes::abandoned(review, changes);
+    let quotas = Vec::from_iter(review.new.entries.iter().filter(|entry| entry.manifest.kind() == "ResourceQuota"));
     let mut findings = Vec::new();
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Entry { manifest, deployer, .. } = *entry;
@@ -51,7 +52,11 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             warnings.push(format!("{cause}; keep the previous files until it has the new settings"));
         }
         let conflict = ownership_conflict(review, successors, before, entry, copies);
-        for (severity, message) in warnings.into_iter().map(|message| (Severity::Warning, message)).chain(conflict) {
+        let of_gap = if review.settings.require_coverage { Severity::Warning } else { Severity::Note };
+        let quota = quotas::unchecked(&quotas, before, entry).map(|message| (of_gap, message));
+        for (severity, message) in
+            warnings.into_iter().map(|message| (Severity::Warning, message)).chain(conflict).chain(quota)
+        {
             let severity =
                 if is_accepted(review.settings, manifest, &deployer.site) { Severity::Note } else { severity };
             let judgement = Judgement::of(severity, deployer.doubt);
@@ -143,7 +148,12 @@ fn ownership_conflict<'a>(
     let deployer = after.deployer;
     let action = if successors.has_predecessor(deployer) { "upgrade" } else { "install" };
     let setting_of = |entry: &Entry| match entry.deployer.tool {
-        _ if entry.manifest.is_chart_crd || entry.deployer.runs_as_hook(&entry.manifest.value) => None,
+        _ if entry.manifest.is_chart_crd
+            || entry.manifest.is_untracked
+            || entry.deployer.runs_as_hook(&entry.manifest.value) =>
+        {
+            None
+        }
         // Argo CD does not mark a CRD with its Application.
         Tool::Argo if entry.deployer.has_sync_option("FailOnSharedResource=true") && !is_crd(&entry.manifest.value) => {
             Some("FailOnSharedResource")
@@ -159,6 +169,7 @@ fn ownership_conflict<'a>(
         other.deployer.name != deployer.name
             && (deployer.tool == Tool::Helm || other.deployer.tool == Tool::Argo)
             && !other.deployer.ignores(&other.manifest.value)
+            && !other.manifest.is_untracked
             && !deployer.has_in_release(other)
     };
     let mut copies = copies.iter().map(|position| (review.previous(*position), &review.new.entries[*position]));

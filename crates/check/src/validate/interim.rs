@@ -72,7 +72,8 @@ impl Check<'_> {
             return None;
         }
         let mut current = whole.new.entries.iter().filter(|entry| key(entry.deployer) == key(new));
-        let phase = current.find_map(|entry| entry.manifest.phase).unwrap_or(Phase::Upgrade);
+        let is_installed = current.any(|entry| entry.manifest.phase == Some(Phase::Install));
+        let phase = if is_installed { Phase::Install } else { Phase::Upgrade };
         let mut entries = Vec::new();
         for manifest in manifests.iter().filter(|it| it.exists_in(version) && it.phase.is_none_or(|own| own == phase)) {
             // No finding is located in this entry, so its index only decides whether it is validated.

@@ -50,7 +50,9 @@ pub(super) fn admit<E>(job: &Job, diagnostics: &mut [Vec<Diagnostic>], runner: &
 
 /// Returns the Pod and the claims that the controller of a workload creates for one replica.
 fn instances(position: usize, workload: &Value) -> Vec<Instance> {
-    let Some([path @ .., _]) = pod_spec_path(workload).filter(|_| type_of(workload).2 != "Pod") else {
+    // The controller of a custom resource may complete its template.
+    let is_built_in = ["apps", "batch"].contains(&type_of(workload).0);
+    let Some([path @ .., _]) = pod_spec_path(workload).filter(|_| is_built_in) else {
         return Vec::new();
     };
     let Some(template) = workload.at(path) else { return Vec::new() };

@@ -42,6 +42,7 @@ pub(in crate::repository) fn finish(
             *known = known.take().or(value.clone());
         }
     }
+    let secrets = flux.secret_variables(references);
     build.manifests.retain_mut(|manifest| {
         if is_encrypted_secret(manifest) && flux.manifest.value.at(&["spec", "decryption"]).is_none() {
             let message = "the Secret is SOPS encrypted, but the Kustomization has no spec.decryption";
@@ -56,7 +57,11 @@ pub(in crate::repository) fn finish(
         if sources.reviews || sources.semantics >= Semantics::V0_5 {
             post_build.doubt_defaults(&manifest.value);
         }
-        match variables::substitute(manifest, post_build) {
+        let written = [manifest.value.name(), manifest.value.namespace()].concat();
+        let copied = secrets.iter().filter(|(name, _)| written.contains(&format!("${{{name}")));
+        let result = variables::substitute(manifest, post_build);
+        manifest.conceal_in_names(&Vec::from_iter(copied.filter_map(|(_, value)| value.clone())));
+        match result {
             Ok(names) => {
                 let locate = |(name, field): (String, String)| Unset {
                     name,

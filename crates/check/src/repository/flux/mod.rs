@@ -189,6 +189,14 @@ impl Kustomization {
         Fragment { value, place: self.manifest.place.child("spec") }
     }
 
+    /// Returns the variables that come from Secrets.
+    pub fn secret_variables(&self, references: &References) -> Variables {
+        let sources = list(&self.manifest.value, &["spec", "postBuild", "substituteFrom"]).iter();
+        let named = sources.map(|source| reference(source, self.manifest.value.namespace()));
+        let secrets = named.filter(|[kind, ..]| *kind == "Secret");
+        secrets.flat_map(|secret| common_variables(&references.closest(secret, &self.manifest))).collect()
+    }
+
     /// Returns the variables of `spec.postBuild`, or `None` if Flux substitutes nothing.
     pub fn variables(&self, references: &References) -> Option<PostBuild> {
         let post_build = self.manifest.value.at(&["spec", "postBuild"])?;

@@ -81,15 +81,15 @@ pub(super) fn mask_secret(cause: &str) -> String {
     mask_rejected_values(&secrets::mask_quotations(cause, |word| is_of_parser && !unknown::has_placeholder(word)))
 }
 
-/// Masks the values of a release in a message that its chart has composed. Any of them may be meant for a Secret.
+/// Masks the values of a release in the message of a failed template. Any of them may be meant for a Secret.
 pub(super) fn mask_values(release: &Release, cause: &str) -> String {
-    let Some((position, message)) = cause.split_once("): ").filter(|_| cause.starts_with("execution error at")) else {
-        return cause.to_owned();
-    };
+    // The message follows the position of a `fail` or a `required`, or else the failed action.
+    let separator = if cause.starts_with("execution error at") { "): " } else { ">: " };
+    let Some((position, message)) = cause.split_once(separator) else { return cause.to_owned() };
     let mut values = Vec::from_iter(release.values.iter().filter_map(Values::content));
     values.extend(release.directory().map(|chart| super::read(&chart.join("values.yaml"))));
     values.extend(release.flags.iter().filter_map(|flag| flag.splitn(3, '=').nth(2)).map(Value::from));
-    format!("{position}): {}", secrets::mask_values(message, values.into()))
+    format!("{position}{separator}{}", secrets::mask_values(message, values.into()))
 }
 
 /// Masks the value in each violation of the form `at '/path': 'value' does not match`.

@@ -1,19 +1,19 @@
 //! Points rendered objects at their templates and values.
 
 use super::{Release, Values};
-use crate::Finding;
 use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Fragment, Place, Source};
 use crate::input::{HelmOutput, Manifest, file, is_crd};
 use crate::inventory::has_keep_policy;
 use crate::repository::{Build, Context, duplicates, paths};
+use crate::{Finding, field};
 use object::internal::version::Version;
 use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 
-const SOURCE_COMMENT: &str = "# Source: ";
+pub(super) const SOURCE_COMMENT: &str = "# Source: ";
 
 /// Adds the output of a release to `build`.
 pub(super) fn add(
@@ -24,20 +24,22 @@ pub(super) fn add(
     build: &mut Build,
 ) {
     let layers = Arc::new(layers(context, release));
+    let leaves = release.secret_values.iter().flat_map(|layer| field::leaves("", layer));
+    let texts = leaves.filter_map(|(_, leaf)| leaf.as_str());
+    // Most names start with that of the release, which is no secret.
+    let secret_values = Vec::from_iter(texts.filter(|text| !release.name.contains(text)).map(str::to_owned));
     let mut templates = HashMap::new();
     manifests.retain_mut(|manifest| {
         // The first step is the chart's name. A packed chart has no file to point to.
         let name = source_comment(manifest).and_then(|source| Some(source.split_once('/')?.1)).unwrap_or_default();
         let template = release.directory().map(|root| root.join(name)).filter(|path| path.is_file());
-        let is_in_crds = name.split('/').find(|step| ["crds", "templates"].contains(step)) == Some("crds");
+        let is_in_crds = is_in_crds(name);
         // Helm names such a file only before its first document.
         let is_chart_crd = is_in_crds || name.is_empty() && is_crd(&manifest.value);
         // These files are not templates. Unless a release deploys them, they are read like any others.
         let plain = template.clone().filter(|path| is_in_crds && context.names.is_checked(path));
         let is_plain = plain.is_some() && release.owner.is_none();
         build.covered.extend(plain.filter(|_| !is_plain).map(paths::canonical));
-        let is_named_after_revision =
-            manifest.kind() == "Job" && manifest.name().contains('1') && has_revision_in_name(context, release, name);
         let path = template.or_else(|| Some(release.directory()?.join("Chart.yaml")));
         let place = path.map(|path| {
             templates.entry(path).or_insert_with_key(|it| template_place(it, context.names.of(it))).clone()
@@ -51,7 +53,7 @@ pub(super) fn add(
         manifest.unknowns = release.unknowns.clone();
         manifest.is_of_release = release.owner.is_some() || release.is_inferred;
         manifest.is_chart_crd = is_chart_crd;
-        manifest.is_named_after_revision = is_named_after_revision;
+        manifest.conceal_in_names(&secret_values);
         if release.sets_namespace {
             manifest.default_namespace(&release.namespace);
         }
@@ -65,15 +67,9 @@ pub(super) fn add(
     build.manifests = manifests;
 }
 
-/// Returns whether a template assigns the release's revision to a `name` field, or to a variable for a name.
-fn has_revision_in_name(context: &Context<'_>, release: &Release, template: &str) -> bool {
-    let text = release.file_of_chart(context, template);
-    let text = String::from_utf8_lossy(text.as_deref().unwrap_or_default());
-    let mut assignments = text.lines().filter_map(|line| line.split_once(".Release.Revision")?.0.rsplit_once(':'));
-    assignments.any(|(before, _)| {
-        let key = before.trim_end().rsplit([' ', '{', ',']).next().unwrap_or_default();
-        key == "name" || key.starts_with('$') && key.to_lowercase().ends_with("name")
-    })
+/// Returns whether a path in a chart is in its `crds` directory, or in that of a dependency.
+pub(super) fn is_in_crds(path: &str) -> bool {
+    path.split('/').find(|step| ["crds", "templates"].contains(step)) == Some("crds")
 }
 
 fn layers(context: &Context<'_>, release: &Release) -> Layers {

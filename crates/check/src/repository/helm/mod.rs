@@ -6,8 +6,10 @@ mod failure;
 mod flow;
 mod locate;
 mod lookup;
+mod record;
 mod remote;
 mod render;
+mod revision;
 mod stage;
 
 pub(crate) use actions::calls;
@@ -25,7 +27,7 @@ use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::input::place::{Fragment, Place};
-use crate::inventory::Packaging;
+use crate::inventory::{Packaging, Tool};
 use crate::unknown::Unknowns;
 use object::{Value, json, yaml};
 use std::path::PathBuf;
@@ -73,6 +75,8 @@ pub(super) struct Release {
     pub sets_namespace: bool,
     /// The last layer has the highest precedence.
     pub values: Vec<Values>,
+    /// The layers that come from Secrets.
+    pub secret_values: Vec<Value>,
     /// Whether the layers replace the chart's `values.yaml`.
     pub replaces_defaults: bool,
     /// Further flags of `helm template`.
@@ -160,6 +164,7 @@ impl Release {
             namespace: namespace.to_owned(),
             sets_namespace: false,
             values: Vec::new(),
+            secret_values: Vec::new(),
             replaces_defaults: false,
             flags: Vec::new(),
             upgrade_flags: None,
@@ -225,6 +230,12 @@ impl Release {
     /// Returns whether the deployed release may have further values.
     pub fn lacks_values(&self) -> bool {
         self.values.iter().any(|layer| matches!(layer, Values::Unknown))
+    }
+
+    /// Returns whether Helm installs it, and so records its revisions. Argo CD and kustomize only render a chart.
+    fn is_recorded(&self) -> bool {
+        let tool = self.owner.as_ref().and_then(|owner| super::tool_of(&owner.manifest));
+        self.upgrade_flags.is_some() || tool == Some(Tool::Helm)
     }
 
     /// Returns whether a value is wholly unknown, so that even its type is.

@@ -2,10 +2,10 @@
 
 use super::flow::ClusterFact;
 use super::stage::{self, Stager};
-use super::{Location, Release, Values, capabilities, failure, locate, lookup, remote};
+use super::{Location, Release, Values, capabilities, failure, locate, lookup, record, remote, revision};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
-use crate::input::{Manifest, file, files};
+use crate::input::{Manifest, file, files, qualified_name, type_of};
 use crate::inventory::phase::Phase;
 use crate::inventory::{Opaque, Packaging};
 use crate::repository::process::RunError;
@@ -13,7 +13,7 @@ use crate::repository::{Build, Context, kustomize, paths};
 use crate::review::loss::is_data;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
-use object::yaml;
+use object::{Value, yaml};
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -35,8 +35,9 @@ pub(in crate::repository) fn render_for_each_version(context: &Context<'_>, rele
 pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, version: Version) -> Build {
     let mut rendering = Rendering::new(context, release, version, &release.flags);
     rendering.inspects_chart = context.sources.reviews;
+    rendering.inspects_record = release.is_recorded();
     let manifests = rendering.run();
-    let Rendering { mut build, missing, unknown_apis, .. } = rendering;
+    let Rendering { mut build, missing, unknown_apis, reads_revision, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
     let is_library = release.directory().is_some_and(|chart| is_library(chart));
     let is_stand_in = release.is_stand_in();
@@ -65,8 +66,16 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     }
     if let Some(manifests) = manifests {
         locate::add(context, release, version, manifests, &mut build);
-        if let Some(flags) = &release.upgrade_flags {
-            add_upgrade(Rendering::new(context, release, version, flags), &mut build);
+        let flags = release.upgrade_flags.as_ref().unwrap_or(&release.flags);
+        let upgrade = |revision| Rendering {
+            revision: reads_revision.then_some(revision),
+            ..Rendering::new(context, release, version, flags)
+        };
+        if release.upgrade_flags.is_some() {
+            add_upgrade(upgrade(2), &mut build);
+        }
+        if reads_revision {
+            add_next_revision(upgrade(3), &mut build);
         }
         if !unknown_apis.is_empty() {
             let apis = unknown_apis.iter().map(|entry| format!("--api-versions={entry}"));
@@ -102,9 +111,37 @@ fn add_upgrade(rendering: Rendering<'_>, build: &mut Build) {
             Some(position) => drop(upgrade.manifests.remove(position)),
             None => installed.phase = Some(Phase::Install),
         }
+        let mut others = upgrade.manifests.iter_mut();
+        if let Some(upgraded) = others.find(|upgraded| is_regenerated(&installed.value, &upgraded.value)) {
+            installed.has_generated_data = true;
+            upgraded.has_generated_data = true;
+        }
     }
     let upgraded = upgrade.manifests.into_iter();
     build.manifests.extend(upgraded.map(|manifest| Manifest { phase: Some(Phase::Upgrade), ..manifest }));
+}
+
+/// Returns whether two renderings of a Secret have different values. A certificate can be issued again.
+fn is_regenerated(first: &Value, second: &Value) -> bool {
+    type_of(first).2 == "Secret"
+        && qualified_name(first) == qualified_name(second)
+        && first.str_at(&["type"]) != Some("kubernetes.io/tls")
+        && ["data", "stringData"].iter().any(|key| first.get(key) != second.get(key))
+}
+
+/// Marks the objects that end with their revision. For a review, it also adds those that differ in the next one.
+fn add_next_revision(rendering: Rendering<'_>, build: &mut Build) {
+    let reviews = rendering.context.sources.reviews;
+    let Some(mut next) = variant(rendering, "in a later revision", Opaque::Upgrade, build) else { return };
+    let names: HashSet<_> = next.manifests.iter().map(|manifest| qualified_name(&manifest.value)).collect();
+    for current in build.manifests.iter_mut().filter(|manifest| manifest.phase != Some(Phase::Install)) {
+        current.ends_with_revision = !names.contains(&qualified_name(&current.value));
+        next.manifests.retain(|later| later.value != current.value);
+    }
+    if reviews {
+        let later = next.manifests.into_iter();
+        build.manifests.extend(later.map(|manifest| Manifest { phase: Some(Phase::NextRevision), ..manifest }));
+    }
 }
 
 /// Adds the objects that exist only if the cluster has the APIs for which the chart tests, so that a review sees their deletion.
@@ -113,7 +150,7 @@ fn add_conditional(rendering: Rendering<'_>, apis: &[String], build: &mut Build)
     let title = format!("with {}", apis.join(", "));
     let Some(conditional) = variant(rendering, &title, Opaque::Apis, build) else { return };
     let remaining: HashSet<_> = conditional.manifests.iter().map(Manifest::qualified_name).collect();
-    let mut installed = build.manifests.iter().filter(|manifest| manifest.phase != Some(Phase::Upgrade));
+    let mut installed = build.manifests.iter().filter(|manifest| manifest.phase <= Some(Phase::Install));
     if installed.any(|manifest| is_data(&manifest.value) && !remaining.contains(&manifest.qualified_name())) {
         build.opaque(Opaque::Apis, Vec::new());
     }
@@ -133,6 +170,11 @@ struct Rendering<'a> {
     flags: &'a [String],
     /// Whether to find the parts of the cluster that the chart reads. They are the same for all renderings of a release.
     inspects_chart: bool,
+    /// Whether to find the size of the release's record, and whether the chart reads its revision.
+    inspects_record: bool,
+    reads_revision: bool,
+    /// The value of `.Release.Revision`, unless it is 1.
+    revision: Option<u32>,
     /// The dependencies that were left out.
     missing: Vec<String>,
     /// In a review, the APIs for which the chart tests, and that the repository neither defines nor uses.
@@ -150,6 +192,9 @@ impl<'a> Rendering<'a> {
             version,
             flags,
             inspects_chart: false,
+            inspects_record: false,
+            reads_revision: false,
+            revision: None,
             missing: Vec::new(),
             unknown_apis: Vec::new(),
             facts: BTreeSet::new(),
@@ -164,10 +209,9 @@ impl<'a> Rendering<'a> {
             self.gap(Gap::NotBuilt, "helm is not on PATH");
             return None;
         };
-        let mut output = self.template(&helm, &chart).map_err(|error| error.edit(failure::mask_secret));
-        if self.context.sources.reviews {
-            output = output.map_err(|error| error.edit(|cause| failure::mask_values(self.release, cause)));
-        }
+        let output = self.template(&helm, &chart).map_err(|error| error.edit(failure::mask_secret));
+        let release = self.release;
+        let masked = |cause: &str| failure::mask_values(release, cause);
         if !self.missing.is_empty() {
             let names = self.missing.join(", ");
             let remedy = "run `helm dependency build` or `stanchion charts pull`";
@@ -177,13 +221,13 @@ impl<'a> Rendering<'a> {
             Ok(Ok(manifests)) => return self.post_render(manifests),
             Ok(Err(finding)) => self.report(Severity::Unreadable, &format!("helm failed: {}", finding.message)),
             Err(RunError::Failed(cause)) if !self.missing.is_empty() && !failure::is_syntax_error(&cause) => {
-                let message = format!("not checked: helm failed without the dependencies: {cause}");
+                let message = format!("not checked: helm failed without the dependencies: {}", masked(&cause));
                 self.report(self.severity_of_unproven_failure(), &message);
             }
             Err(RunError::Failed(cause)) => {
                 match failure::unknown_input(self.context, self.release, &chart, &cause, &self.facts) {
-                    Some((gap, reason)) => self.unproven_failure(gap, &format!("{reason}: {cause}")),
-                    None => self.report(Severity::Error, &format!("helm failed: {cause}")),
+                    Some((gap, reason)) => self.unproven_failure(gap, &format!("{reason}: {}", masked(&cause))),
+                    None => self.report(Severity::Error, &format!("helm failed: {}", masked(&cause))),
                 }
             }
             Err(error) => self.report(Severity::Unreadable, &format!("helm failed: {error}")),
@@ -219,6 +263,13 @@ impl<'a> Rendering<'a> {
         if release.upgrade_flags.is_some() && reads.calls_lookup {
             self.build.opaque(Opaque::Lookup, Vec::new());
         }
+        if self.inspects_record && (context.sources.reviews || !context.previous.is_empty()) {
+            let defaults = release.file_of_chart(context, "values.yaml").unwrap_or_default();
+            self.reads_revision = revision::is_read(release, &defaults, &templates);
+        }
+        if let Some(number) = self.revision {
+            revision::set(&staged, number)?;
+        }
         command.arg(&staged);
         let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         // As a flag's value, the name cannot be taken for another flag.
@@ -241,8 +292,18 @@ impl<'a> Rendering<'a> {
             self.report(release.gap_severity(), "not checked: values.schema.json refers to a remote schema");
             result = context.cache.run(command.arg("--skip-schema-validation"), root);
         }
-        if let Err(RunError::Failed(cause)) = &result {
-            self.facts = failure::cluster_facts(context, &templates, cause);
+        match &result {
+            Err(RunError::Failed(cause)) => self.facts = failure::cluster_facts(context, &templates, cause),
+            Ok(output) if self.inspects_record && !release.is_stand_in() => {
+                match record::excess(context, helm, release, [chart, &staged], output) {
+                    Ok(Some((severity, message))) => self.report(severity, &message),
+                    Ok(None) => {}
+                    Err(error) => {
+                        self.report(Severity::Note, &format!("not checked: the size of Helm's record: {error}"))
+                    }
+                }
+            }
+            _ => {}
         }
         result.map_err(|error| copies.iter().fold(error, |error, (copy, name)| error.edit(|it| it.replace(copy, name))))
     }

@@ -258,3 +258,39 @@ fn the_deletion_of_a_generated_password_is_not_compared() {
         }
     }
 }
+
+#[test]
+fn only_the_deployers_of_argo_are_exempt_from_the_rules_for_custom_resources() {
+    for (kind, spec, is_lost, is_unknown) in [
+        ("EventBus", "{nats: {native: {persistence: {volumeSize: 1Gi}}}}", true, false),
+        ("EventBus", "{}", false, true),
+        ("AppProject", "{}", false, false),
+    ] {
+        let object = format!("{{apiVersion: argoproj.io/v1alpha1, kind: {kind}, metadata: {{name: a}}, spec: {spec}}}");
+        let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &object)], &[("apps/a.yaml", CONFIG_MAP)]);
+        expect(&report, "data loss", is_lost);
+        expect(&report, "not compared", is_unknown);
+    }
+}
+
+#[test]
+fn scaling_down_a_custom_resource_with_storage_is_reported() {
+    for (policy, replicas, is_lost, is_unknown) in
+        [("Delete", 1, true, false), ("", 1, false, true), ("Retain", 1, false, false), ("Delete", 3, false, false)]
+    {
+        let old = format!(
+            "{{apiVersion: monitoring.coreos.com/v1, kind: Prometheus, metadata: {{name: a}}, spec: {{replicas: 2,
+                persistentVolumeClaimRetentionPolicy: {{whenScaled: '{policy}'}}, storage: {{size: 1Gi}}}}}}"
+        );
+        let new = old.replace("replicas: 2", &format!("replicas: {replicas}"));
+        let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+        expect(&report, "data loss", is_lost);
+        expect(&report, "not compared", is_unknown);
+    }
+}
+
+#[test]
+fn the_first_deployer_does_not_delete_the_files_beside_it() {
+    let added = [("prod/shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)];
+    expect(&review(&[("prod/claim.yaml", CLAIM)], &added), "data loss", false);
+}

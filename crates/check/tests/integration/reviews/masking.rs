@@ -209,3 +209,34 @@ fn the_template_of_a_secret_and_the_password_of_a_destination_are_masked() {
     expect(&report, "spec.template.data.dsn", true);
     expect(&report, "swordfish", false);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_failed_template_is_masked_without_a_review() {
+    let release = format!("{RELEASE}  values: {{a: barracuda}}");
+    for template in ["{{ range .Values.a }}{{ end }}", "{{ fail .Values.a }}"] {
+        let root = repository(&[CHART, (TEMPLATE, template), ("shop.yaml", &release)]);
+        let inventory = read_repository(&Sources { reviews: false, ..sources(root.path()) });
+        let report = run(&inventory, None, &Settings::default()).unwrap().json(&inventory.coverage);
+        expect(&report, "(masked)", true);
+        expect(&report, "barracuda", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_name_is_masked_if_a_build_takes_it_from_a_secret() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: vars, namespace: shop},
+        stringData: {V: barracuda, W: settings}}";
+    let copies = format!("{CONFIG_MAP}---\n{}", CONFIG_MAP.replace("settings", "'a-${V}'"));
+    let of_flux = review(&[("flux.yaml", FLUX), ("apps/s.yaml", secret)], &[("apps/a.yaml", &copies)]);
+    expect(&of_flux, "ConfigMap/shop/settings", true);
+    let release = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: vars}}]");
+    let values = secret.replace("V: barracuda", "values.yaml: 'v: barracuda'");
+    let files = [CHART, ("shop.yaml", &release), ("s.yaml", &values), (TEMPLATE, CLAIM)];
+    let of_helm = review(&files, &[("chart/templates/b.yaml", &CONFIG_MAP.replace("settings", "'a-{{ .Values.v }}'"))]);
+    for report in [of_flux, of_helm] {
+        expect(&report, "ConfigMap/shop/a-(masked)", true);
+        expect(&report, "barracuda", false);
+    }
+}

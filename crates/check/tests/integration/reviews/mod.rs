@@ -6,6 +6,7 @@ mod deletions;
 mod generators;
 mod hooks;
 mod interim;
+mod marks;
 mod masking;
 mod obstacles;
 mod references;

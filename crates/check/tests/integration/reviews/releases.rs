@@ -121,3 +121,45 @@ fn a_new_rejection_is_a_warning_even_if_a_value_is_unknown() {
     let report = review(&[CHART, ("shop.yaml", &release), (TEMPLATE, CONFIG_MAP)], &[(TEMPLATE, &invalid)]);
     assert_eq!(severities(&report, "RFC 1123"), ["warning"], "{report}");
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn an_upgrade_has_the_next_revision() {
+    let upgraded = format!("{RELEASE}  values: {{a: b}}");
+    let job = JOB.replace("template: {", "template: {metadata: {annotations: {r: '{{ .Release.Revision }}'}}, ");
+    let claim = CLAIM.replace("name: data", "name: 'data-{{ .Release.Revision }}'");
+    let dependency = ("chart/charts/db/Chart.yaml", "{apiVersion: v2, name: db, version: 1.0.0}");
+    for (template, fault) in [(&job, "field is immutable"), (&claim, "data loss")] {
+        for path in [TEMPLATE, "chart/charts/db/templates/a.yaml"] {
+            let files = [CHART, dependency, ("release.yaml", RELEASE), (path, template)];
+            expect(&review(&files, &[("release.yaml", &upgraded)]), fault, true);
+            expect(&review(&files, &[]), r#""changes":[]"#, true);
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_record_of_a_release_must_fit_in_a_secret() {
+    // The digests of a counter do not compress.
+    let digest = |number: u32| ring::digest::digest(&ring::digest::SHA256, &number.to_le_bytes());
+    let noise = Vec::from_iter((0..30_000).flat_map(|number| digest(number).as_ref().to_vec()));
+    for (ignored, expected) in [("other", &["error"][..]), ("blob", &[])] {
+        let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, CONFIG_MAP), ("chart/.helmignore", ignored)];
+        let new = repository(&files);
+        std::fs::write(new.path().join("chart/blob"), &noise).unwrap();
+        let report = compare(repository(&files).path(), new.path());
+        assert_eq!(severities(&report, "Helm's record"), expected, "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_password_that_a_chart_generates_is_data() {
+    for (value, is_lost) in [("{{ randAlphaNum 16 }}", true), ("constant", false)] {
+        let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s}}\nstringData:\n  password: x{value}");
+        let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &secret)];
+        expect(&review(&files, &[(TEMPLATE, CONFIG_MAP)]), "data loss", is_lost);
+        expect(&review(&files, &[("chart/templates/b.yaml", CONFIG_MAP)]), "data loss", false);
+    }
+}

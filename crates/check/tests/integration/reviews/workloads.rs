@@ -116,3 +116,31 @@ fn pod_security_is_reported_once_for_a_template() {
         assert_eq!(severities(&report, "PodSecurity"), ["warning"], "{report}");
     }
 }
+
+#[test]
+fn a_custom_workload_can_leave_its_claim_behind() {
+    let old = "{apiVersion: argoproj.io/v1alpha1, kind: Rollout, metadata: {name: a}, spec: {template: {spec:
+        {containers: [{name: a, image: one}], volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}}}";
+    expect(
+        &edit(APPLICATION, old, &old.replace("persistentVolumeClaim: {claimName: data}", "emptyDir: {}")),
+        LEFT,
+        true,
+    );
+    expect(&edit(APPLICATION, old, &old.replace("one", "two")), r#""severity":"warning""#, false);
+}
+
+#[test]
+fn a_change_that_may_exceed_a_quota_gets_a_note() {
+    let quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {requests.storage: 1Gi}}}";
+    let old = format!("{}---\n{quota}\n", database());
+    for (new, is_noted) in [
+        (format!("{old}---\n{CLAIM}"), true),
+        (old.replace("replicas: 1", "replicas: 2"), true),
+        (old.replace("requests.storage: 1Gi", "requests.storage: 1Mi"), true),
+        (old.replace("image: db", "image: next"), false),
+        (format!("{old}---\n{CONFIG_MAP}"), false),
+    ] {
+        let report = edit(APPLICATION, &old, &new);
+        assert_eq!(severities(&report, "within ResourceQuota"), Vec::from_iter(is_noted.then_some("note")), "{report}");
+    }
+}
