@@ -204,7 +204,7 @@ impl Controller {
         }
         let has_succeeded = run.phase == RunPhase::Succeeded;
         if rollout != Rollout::Finished {
-            pass.name_records(&declared.revision, dispatcher, &self.guard(application).rules, has_succeeded).await?;
+            pass.name_records(&declared.revision, dispatcher, &self.guard(application).rules, run.phase).await?;
         }
         self.record_tenants(pass.object, dispatcher.trackers.iter().collect(), has_succeeded).await?;
         record_selection(selected, &mut pass.status, dispatcher).await?;

@@ -1,8 +1,9 @@
 //! Delays an Application that a backup tool has restored before its revision, its trackers, its data or its Helm values.
 //!
-//! They record which Jobs have run, which Helm revisions are trusted, and which version a rollback or a publish version has selected. A run would store
-//! new ones under the same names, and the backup tool would then skip the saved ones. The same holds for an empty claim, and
-//! a release would be upgraded without its optional values.
+//! They record which Jobs have run, which Helm revisions are trusted, whether a user has terminated the workflow, and which
+//! version a rollback or a publish version has selected. A run would store new ones under the same names, and the backup tool
+//! would then skip the saved ones. The same holds for an empty claim, and a release would be upgraded without its
+//! optional values.
 
 use std::collections::{BTreeSet, HashMap, HashSet, hash_map};
 use std::time::Duration;
@@ -29,6 +30,7 @@ use crate::helm;
 use crate::policy::Policies;
 use crate::tracker::{Entry, Tracker, parts};
 use crate::version::rollback_target;
+use crate::workflow::RunPhase;
 
 /// The interval between two checks. No watch reports a revision, the part of a tracker, data or a source of values.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -122,15 +124,16 @@ impl Pass<'_> {
         self.status.condition("Ready", false, "Restoring", message);
     }
 
-    /// Names the revision and the trackers in the Application, if running it without them would have another result. Until it
-    /// `has_succeeded`, that includes the data of others that it has failed to write.
+    /// Names the revision and the trackers in the Application, if running it without them would have another result. Until its
+    /// workflow has succeeded, that includes the data of others that it has failed to write.
     pub async fn name_records(
         &self,
         revision: &Revision,
         dispatcher: &Dispatcher<'_>,
         rules: &Rules,
-        has_succeeded: bool,
+        phase: RunPhase,
     ) -> Result<(), Error> {
+        let has_succeeded = phase == RunPhase::Succeeded;
         let (trackers, policies) = (&dispatcher.trackers, dispatcher.writer.policies);
         let keeps_legacy = policies.collect.keep_legacy;
         let present: HashSet<_> =
@@ -143,7 +146,8 @@ impl Pass<'_> {
         let stored =
             Vec::from_iter(trackers.current.iter().chain(&trackers.root).chain(legacy).filter(|it| it.is_stored()));
         let is_pinned = rollback_target(self.application).is_some() || !revision.publish_version.is_empty();
-        let has_records = is_pinned || keeps_legacy || stored.iter().any(|it| is_needed(it, rules));
+        let is_terminated = phase == RunPhase::Terminated;
+        let has_records = is_pinned || is_terminated || keeps_legacy || stored.iter().any(|it| is_needed(it, rules));
         let mut records = vec![revision.name.as_str()];
         records.extend(stored.iter().flat_map(|tracker| parts::listed(&tracker.metadata).chain([tracker.name()])));
         let noted =
