@@ -32,6 +32,7 @@ fn can_delay_deletions(object: &Value) -> bool {
         && (!is_terminating(object) || object["spec"]["serviceAccount"].is_object());
     is_failing
         || is_paused(object)
+        || condition(object, "PrunePending") == "True"
         || object["spec"]["cordoned"] == true
         || label(object, CORDONED) == "true"
         || is_terminating(object) && finalizers.any(|it| it.starts_with(CUSTOM_GROUP))

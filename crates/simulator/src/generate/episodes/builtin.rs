@@ -19,6 +19,7 @@ pub const EPISODES: &[Episode] = &[
 
 /// An object goes with its last owner, unless that orphans it.
 fn several_owners(script: &mut Script) {
+    script.exclude_restore();
     let objects = ["first", "second", "dependent"].map(|name| config_map(&script.path(name), json!({})));
     let [first, second, dependent] = objects.each_ref().map(Id::of);
     script.prepare(objects);
@@ -34,6 +35,7 @@ fn several_owners(script: &mut Script) {
 
 /// Each policy of a StatefulSet decides about the claims on its own occasion.
 fn claim_retention(script: &mut Script) {
+    script.exclude_restore();
     for (name, when_deleted, when_scaled) in [("lasting", "Retain", "Delete"), ("elastic", "Delete", "Retain")] {
         let mut set = script.placed(stateful_set(name, when_deleted, None));
         set["spec"]["replicas"] = 2.into();
@@ -52,6 +54,7 @@ fn claim_retention(script: &mut Script) {
 
 /// A deleted claim remains until no Pod mounts it.
 fn mounted_claim(script: &mut Script) {
+    script.exclude_restore();
     let volumes = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
     let spec = json!({"containers": [{"name": "main", "image": "web:1"}], "volumes": volumes});
     let data = script.id(CLAIM, "data");
@@ -65,6 +68,7 @@ fn mounted_claim(script: &mut Script) {
 
 /// The old Pod of a Deployment serves until a new one is ready.
 fn rolling_update(script: &mut Script) {
+    script.exclude_restore();
     let version = |script: &Script, image| script.placed(workload("Deployment", "web", image));
     let running = |image| json!({"spec": {"containers": [{"image": image}]}, "status": {"phase": "Running"}});
     let pods = script.id("Pod", ANY);
@@ -86,6 +90,7 @@ fn rolling_update(script: &mut Script) {
 
 /// A Job stops at its number of completions or at its limit of failures, and runs nothing while it is suspended.
 fn job_retries(script: &mut Script) {
+    script.exclude_restore();
     let [mut good, bad] = ["good", "bad"].map(|name| job(&script.path(name), 1));
     let mut bad = failing(bad);
     let limit = script.dice.below(3);
@@ -105,6 +110,7 @@ fn job_retries(script: &mut Script) {
 
 /// A namespace takes its objects along, but waits for their finalizers.
 fn namespace_deletion(script: &mut Script) {
+    script.exclude_restore();
     let guarded = object("ConfigMap", &script.path("guarded"), json!({"metadata": {"finalizers": [FINALIZER]}}));
     let namespace = Id::new("Namespace", script.name);
     script.prepare([guarded.clone(), claim(&script.path("data"))]);

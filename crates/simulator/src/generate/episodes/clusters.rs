@@ -46,6 +46,8 @@ fn version(version: &str) -> Value {
 
 /// A cluster gets the objects as soon as it matches, and keeps them until the next version, which holds the data.
 fn selected_cluster(script: &mut Script) {
+    // A restore prunes a deselected cluster as the next version does.
+    script.exclude_restore();
     join(script, "other");
     script.apply(spread(script, "1"));
     expect_remote(script, "ConfigMap", Value::Null);

@@ -124,7 +124,7 @@ fn held_data(script: &mut Script) {
     parent.deploy(script, &data);
     script.stays(&second);
     script.act(User::Admin, parent.withdrawal(Removal::Edit));
-    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+    parent.expect_hold(script);
     script.expect_existence(&first, true);
     script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::DeleteOne));
     script.expect_existence(&first, false);
@@ -144,7 +144,7 @@ fn prune_limits(script: &mut Script) {
     script.expect_existence(&Id::of(&parts[4]), false);
     parts[..3].iter().for_each(|part| script.stays(&Id::of(part)));
     script.apply(parent.declaring(&[]));
-    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+    parent.expect_hold(script);
     parent.annotations = json!({});
     script.apply(parent.declaring(&[]));
     script.lift();
@@ -165,7 +165,7 @@ fn needed_secrets(script: &mut Script) {
         script.recover();
     }
     script.act(User::Admin, parent.withdrawal(Removal::Edit));
-    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+    parent.expect_hold(script);
 }
 
 /// A deleted Application keeps what either its spec or its deployed version protects.
@@ -240,7 +240,7 @@ fn wanted_contents(script: &mut Script) {
     parent.deploy(script, &objects);
     objects.iter().for_each(|object| script.stays(&Id::of(object)));
     parent.deploy(script, &objects[..1]);
-    script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+    parent.expect_hold(script);
     script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
 }
 

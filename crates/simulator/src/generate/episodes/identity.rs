@@ -84,6 +84,7 @@ fn former_namespace(script: &mut Script) {
 
 /// In a cordon, a deleted Application removes its bindings, and its data waits.
 fn cordoned_cleanup(script: &mut Script) {
+    script.exclude_restore();
     let (application, _) = shop_ids(script);
     let data = script.id(CLAIM, "data");
     let objects = vec![claim("data"), role_binding("visitors", "view", "carol")];

@@ -81,8 +81,9 @@ pub fn scenario(seed: u64, turn: u64) -> Scenario {
     let ordinary = Vec::from_iter(ordinary());
     let mut chosen = Vec::from_iter((turn * PER_SEED..).take(PER_SEED as usize).map(|slot| *cyclic(&ordinary, slot)));
     dice.shuffle(&mut chosen);
-    // A restore comes first, so that the backup has only its own objects.
-    if turn.is_multiple_of(2) {
+    // A restore is part of the first episode, so that the backup has only its objects.
+    let has_own_restore = turn.is_multiple_of(2);
+    if has_own_restore {
         chosen.insert(0, cyclic(restores::EPISODES, turn / 2));
     }
     let mut steps = Vec::new();
@@ -90,6 +91,9 @@ pub fn scenario(seed: u64, turn: u64) -> Scenario {
         let mut script = Script::new(episode.name, semantics, dice.fork(), schedule.fork(), faults);
         script.set_up(episode.is_in_tenant);
         (episode.write)(&mut script);
+        if steps.is_empty() && !has_own_restore {
+            script.insert_restore();
+        }
         steps.extend(script.finish());
     }
     let target = Actor::Manager;

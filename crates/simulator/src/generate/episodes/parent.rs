@@ -62,6 +62,14 @@ impl Parent {
         objects.iter().for_each(|object| script.expect_existence(&Id::of(object), true));
     }
 
+    /// Promises that it holds a deletion. A backup of a replication has no record of that.
+    pub fn expect_hold(&self, script: &mut Script) {
+        if self.id.kind == REPLICATION {
+            script.exclude_restore();
+        }
+        script.expect(&self.id, with_condition("DeletionHeld", "True"));
+    }
+
     /// Returns the operation that removes all its objects.
     pub fn withdrawal(&self, removal: Removal) -> Operation {
         match removal {

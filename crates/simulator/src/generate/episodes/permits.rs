@@ -43,6 +43,7 @@ fn in_phase(phase: &str) -> Value {
 
 /// Requests a permit that needs no review, and waits until it is active.
 pub fn activate(script: &mut Script, name: &str, mut spec: Value) -> Id {
+    script.exclude_restore();
     spec["approvals"] = json!({"auto": true});
     script.prepare([template(script, name, spec)]);
     script.apply(request(script, name));
@@ -111,6 +112,7 @@ fn revoked_account(script: &mut Script) {
 
 /// The access of a permit ends at its deadline, even if its activation has stopped halfway.
 fn unfinished_activation(script: &mut Script) {
+    script.exclude_restore();
     let log = config_map(&script.path("log"), json!({}));
     let spec = json!({"defaultDuration": "200s", "resources": [access(), {"targets": [log]}]});
     script.prepare([template(script, "incident", spec)]);
@@ -125,6 +127,7 @@ fn unfinished_activation(script: &mut Script) {
 
 /// Only another approver activates a permit, which gets the objects that were reviewed, and stays as a record.
 fn permit_review(script: &mut Script) {
+    script.exclude_restore();
     const ROLE: &str = "simulator-permits";
     let role = cluster_role(ROLE, "capsule.clastix.io", &["resourcepermits", "resourcepermits/status"]);
     let users = [User::Member, User::Neighbour, User::Operator];
@@ -163,6 +166,7 @@ fn permit_review(script: &mut Script) {
 
 /// An expiry is final, wherever it interrupts the activation.
 fn early_expiry(script: &mut Script) {
+    script.exclude_restore();
     script.prepare([template(script, "incident", json!({"resources": [access()]}))]);
     let permit = script.id(PERMIT, "incident");
     for nth in 1..=4 {
@@ -205,6 +209,7 @@ fn moved_target(script: &mut Script) {
 
 /// A permit grants nothing before its start time, and its requested duration takes precedence over the default.
 fn permit_times(script: &mut Script) {
+    script.exclude_restore();
     let binding = script.id("RoleBinding", "access");
     script.prepare([template(script, "incident", json!({"approvals": {"auto": true}, "resources": [access()]}))]);
     let requesting = |script: &Script, key: &str, value: &str| {

@@ -155,6 +155,7 @@ fn placement(script: &mut Script) {
 
 /// With `order: dependency`, a component stays until those that depend on it are gone.
 fn deletion_order(script: &mut Script) {
+    script.exclude_restore();
     let [base, top] = ["base", "top"].map(|name| script.id("ConfigMap", name));
     let mut components = [versioned("base", "1"), versioned("top", "1")];
     components[1]["dependsOn"] = json!(["base"]);

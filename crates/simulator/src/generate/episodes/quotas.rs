@@ -152,6 +152,7 @@ fn returned_capacity(script: &mut Script) {
 
 /// Capacity that objects use does not return, even if they were created after its claim had shrunk.
 fn used_capacity(script: &mut Script) {
+    script.exclude_restore();
     offer(script, false);
     let [first, second] = pool_quotas(script);
     let path = script.path("a");
@@ -170,6 +171,7 @@ fn used_capacity(script: &mut Script) {
 
 /// The objects in a terminating namespace keep their capacity until they are gone.
 fn terminating_namespace(script: &mut Script) {
+    script.exclude_restore();
     offer(script, false);
     let [first, _] = pool_quotas(script);
     let [kept, used] =

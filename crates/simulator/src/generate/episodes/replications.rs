@@ -55,6 +55,7 @@ fn relabel(script: &mut Script, tier: &str) {
 
 /// Nothing is applied or pruned in a namespace that cannot be rendered, and the others are not affected.
 fn failed_place(script: &mut Script) {
+    script.exclude_restore();
     let [first, second] = copies(script, "ConfigMap", "settings");
     let [first_extra, second_extra] = copies(script, "ConfigMap", "extra");
     script.apply(replication(script, "main", fragile(&[settings("1"), config_map("extra", json!({}))])));
@@ -133,6 +134,7 @@ fn copied_objects(script: &mut Script) {
 
 /// An execution account may change the protected objects of its own replication, and no others.
 fn execution_account(script: &mut Script) {
+    script.exclude_restore();
     let namespaces = [script.name.to_owned(), script.second_namespace()];
     let bindings = namespaces.map(|name| role_binding(&format!("{name}/operator"), "admin", User::Operator.name()));
     script.prepare(bindings.into_iter().chain([object("ServiceAccount", "kube-system/operator", json!({}))]));

@@ -9,7 +9,7 @@ use super::quotas::{offer, pool_claim};
 use super::script::Script;
 use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, role_binding};
 use crate::id::{CONFIRM, EDITED, FORMER_TENANT, Id};
-use crate::scenario::{Choice, Decision, Operation, Order, Step, User};
+use crate::scenario::{Choice, Decision, Operation, User};
 use serde_json::json;
 
 pub const EPISODES: &[Episode] = &[
@@ -22,13 +22,6 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("restored-pool", restored_pool),
     Episode::in_tenant("restored-confinement", restored_confinement),
 ];
-
-fn restore(script: &mut Script) {
-    let shuffled = Order::Shuffled(script.dice.below(1000).into());
-    let order = script.dice.pick(&[Order::ParentsLast, shuffled, shuffled]);
-    script.add([Step::Restore { order, downtime: 0 }]);
-    script.recover();
-}
 
 /// A restored workflow requests its approval again, and does not repeat a Job that has completed.
 fn restored_workflow(script: &mut Script) {
@@ -43,7 +36,7 @@ fn restored_workflow(script: &mut Script) {
     script.expect(&application, in_phase("running"));
     script.stays(&settings);
     script.stays_missing(&script.id("Job", "migration"));
-    restore(script);
+    script.restore();
     script.expect(&application, in_phase("workflowSuspending"));
     script.act(User::Admin, approval);
     script.expect(&application, in_phase("running"));
@@ -57,7 +50,7 @@ fn restored_history(script: &mut Script) {
         script.expect_version(&settings, version);
     }
     script.stays(&settings);
-    restore(script);
+    script.restore();
     script.patch(&settings, json!({"data": {"version": EDITED}}));
     script.expect_version(&settings, "2");
     script.act(User::Admin, Operation::Rollback(application));
@@ -74,7 +67,7 @@ fn restored_hold(script: &mut Script) {
     script.act(User::Admin, Operation::Hold(application));
     script.expect_version(&settings, "1");
     script.never(&settings, json!({"data": {"version": "2"}}));
-    restore(script);
+    script.restore();
     script.apply(plain_shop(script, "3"));
     script.expect_version(&settings, "3");
 }
@@ -88,10 +81,10 @@ fn restored_data(script: &mut Script) {
     parent.deploy(script, &data);
     [&declared, &held].into_iter().for_each(|id| script.stays(id));
     parent.deploy(script, &data[..1]);
-    restore(script);
+    script.restore();
     script.lift();
     if parent.id.kind == APPLICATION {
-        script.expect(&parent.id, with_condition("DeletionHeld", "True"));
+        parent.expect_hold(script);
         script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
         script.expect_existence(&held, false);
     }
@@ -110,7 +103,7 @@ fn restored_release(script: &mut Script) {
     script.apply(version(script, "1"));
     script.expect_version(&settings, "1");
     script.stays(&Id::of(&data));
-    restore(script);
+    script.restore();
     script.expect(&application, in_phase("running"));
     script.apply(version(script, "2"));
     script.expect_version(&settings, "2");
@@ -127,7 +120,7 @@ fn restored_permit(script: &mut Script) {
     activate(script, "incident", json!({"resources": [{"targets": targets}]}));
     script.expect_existence(&access, true);
     script.stays(&data);
-    restore(script);
+    script.restore();
     script.expect_existence(&access, false);
     script.expect_existence(&data, true);
     script.expect_existence(&notes, true);
@@ -144,7 +137,7 @@ fn restored_pool(script: &mut Script) {
         }
     };
     expect_grants(script);
-    restore(script);
+    script.restore();
     expect_grants(script);
 }
 
@@ -158,7 +151,7 @@ fn restored_confinement(script: &mut Script) {
     if has_left {
         script.apply(namespace(script.name, json!({})));
     }
-    restore(script);
+    script.restore();
     script.expect(
         &Id::new("Namespace", script.name),
         json!({"metadata": {"labels": {FORMER_TENANT: has_left.then_some("true")}}}),

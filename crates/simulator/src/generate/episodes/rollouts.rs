@@ -156,6 +156,7 @@ fn awaited_versions(script: &mut Script) {
 
 /// Data is pruned only after a whole healthy period, and a version that crashes within it is rolled back.
 fn rollback_period(script: &mut Script) {
+    script.exclude_restore();
     let (application, settings) = shop_ids(script);
     let data = script.id(CLAIM, "data");
     let version = |script: &Script, version, web| {

@@ -4,7 +4,7 @@ use crate::dice::Dice;
 use crate::generate::applied;
 use crate::generate::manifests::{namespace, object, tenant, tenant_namespace};
 use crate::id::{Id, KEEP};
-use crate::scenario::{Fault, Operation, Promise, Semantics, Step, User, Wait};
+use crate::scenario::{Fault, Operation, Order, Promise, Semantics, Step, User, Wait};
 use serde_json::{Value, json};
 
 /// The label by which a replication selects the Tenant of its episode.
@@ -25,12 +25,13 @@ pub struct Script {
     steps: Vec<Step>,
     /// Whether nothing has happened since the last recovery.
     is_recovered: bool,
+    is_restorable: bool,
 }
 
 impl Script {
     pub fn new(name: &'static str, semantics: Semantics, dice: Dice, fault_dice: Dice, fault_chance: u32) -> Self {
         let steps = vec![Step::Episode(name.to_owned())];
-        Script { name, dice, semantics, fault_dice, fault_chance, steps, is_recovered: false }
+        Script { name, dice, semantics, fault_dice, fault_chance, steps, is_recovered: false, is_restorable: true }
     }
 
     /// Creates the namespace of the episode, or its Tenant with two namespaces.
@@ -41,6 +42,35 @@ impl Script {
         } else {
             self.prepare([namespace(self.name, json!({}))]);
         }
+    }
+
+    /// Notes that the promises depend on something that a backup lacks, such as a status or an object that is being deleted.
+    pub fn exclude_restore(&mut self) {
+        self.is_restorable = false;
+    }
+
+    /// Inserts a restore before one of the recoveries so far, unless that is excluded. Every promise must hold all the same.
+    pub fn insert_restore(&mut self) {
+        if !self.is_restorable {
+            return;
+        }
+        self.recover();
+        let recoveries = (0..self.steps.len()).filter(|index| self.steps[*index] == Step::Wait(Wait::Recovery));
+        let index = self.dice.pick(&Vec::from_iter(recoveries));
+        let restore = self.restoring();
+        self.steps.insert(index, restore);
+    }
+
+    /// Restores a backup into a new cluster.
+    pub fn restore(&mut self) {
+        let restore = self.restoring();
+        self.add([restore]);
+        self.recover();
+    }
+
+    fn restoring(&mut self) -> Step {
+        let shuffled = Order::Shuffled(self.dice.below(1000).into());
+        Step::Restore { order: self.dice.pick(&[Order::ParentsLast, shuffled, shuffled]), downtime: 0 }
     }
 
     pub fn finish(mut self) -> Vec<Step> {

@@ -81,6 +81,7 @@ fn leave_in_turn(script: &mut Script, [first, last]: &[Parent; 2], deleted: &[Id
 
 /// Data waits for a cordoned replication that declares it, which then counts as its creator.
 fn waiting_heir(script: &mut Script) {
+    script.exclude_restore();
     let [old, heir] = ["old", "heir"].map(|name| Parent::new(script, REPLICATION, name));
     let data = [claim(&script.path("data"))];
     old.deploy(script, &data);

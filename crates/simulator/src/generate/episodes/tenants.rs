@@ -87,6 +87,7 @@ fn new_namespaces(script: &mut Script) {
 
 /// The last matching rule decides about an image, and Pods and claims get only the tenant's nodes and classes.
 fn workload_rules(script: &mut Script) {
+    script.exclude_restore();
     let registries =
         |action, pattern| json!({"enforce": {"action": action, "workloads": {"registries": [{"exp": pattern}]}}});
     script.apply(script.tenant(json!({
@@ -153,6 +154,7 @@ fn managed_metadata(script: &mut Script) {
 
 /// A Tenant that may be deleted takes only the namespaces that refer to it.
 fn tenant_deletion(script: &mut Script) {
+    script.exclude_restore();
     let tenant = Id::new("Tenant", script.name);
     let [doomed, spared] = [script.name, &script.second_namespace()].map(|name| Id::new("Namespace", name));
     script.stays(&spared);
@@ -190,6 +192,7 @@ fn generated_objects(script: &mut Script) {
 
 /// The namespaces of an orphaned Tenant keep its bindings until they join another one.
 fn orphaned_tenant(script: &mut Script) {
+    script.exclude_restore();
     let bindings = [script.path(ANY), script.second_path(ANY)].map(|path| Id::new("RoleBinding", &path));
     let grant = json!({"subjects": [{"name": "alice"}]});
     script.recover();
@@ -220,6 +223,7 @@ fn labelled_owner(script: &mut Script) {
 
 /// A claim can name only a volume of its own tenant, and a released volume goes to no later claim.
 fn tenant_volumes(script: &mut Script) {
+    script.exclude_restore();
     let volume = |script: &Script, name: &str, tenant| {
         let spec = json!({
             "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"},

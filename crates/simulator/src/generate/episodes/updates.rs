@@ -68,6 +68,7 @@ fn recreated_claim(script: &mut Script) {
 
 /// A rollback keeps the growth of a claim, and the replicas that an autoscaler has set.
 fn lasting_values(script: &mut Script) {
+    script.exclude_restore();
     let (application, settings) = shop_ids(script);
     let web = script.id("Deployment", "web");
     script.patch(&Id::new("StorageClass", "standard"), json!({"allowVolumeExpansion": true}));

@@ -35,6 +35,7 @@ fn gated(script: &Script, names: &[&str], version: &str) -> Value {
 
 /// An approval covers one step of one run, even if it races with the manager's write of the status.
 fn parallel_gates(script: &mut Script) {
+    script.exclude_restore();
     let application = script.id(APPLICATION, "shop");
     let names = ["east", "west"];
     let [east, west] = names.map(|name| script.id("ConfigMap", name));
@@ -121,6 +122,7 @@ fn finished_jobs(script: &mut Script) {
 
 /// A Job that is deleted before it has finished is created again.
 fn cancelled_job(script: &mut Script) {
+    script.exclude_restore();
     let migration = script.id("Job", "migration");
     script.apply(shop(script, json!({"components": [component("migration", vec![job("migration", 24 * 3600)])]})));
     script.expect_existence(&migration, true);
@@ -132,6 +134,7 @@ fn cancelled_job(script: &mut Script) {
 
 /// A component waits until the custom resource that it depends on is Ready for its present generation.
 fn custom_health(script: &mut Script) {
+    script.exclude_restore();
     let mut kind = custom_kind("Tuning", &["size"]);
     kind["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-preserve-unknown-fields"] = true.into();
     script.prepare([kind]);
