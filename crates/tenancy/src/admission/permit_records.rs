@@ -29,7 +29,8 @@ pub(super) fn is_concerned() -> String {
         "{is_managed} && oldObject != null && {is_marked} && !({was_managed} && {was_marked}) \
          || object != null && oldObject != null && object.?metadata.?labels[?'{ENDS_WITH_PERMIT}'].hasValue() \
          && !oldObject.?metadata.?labels[?'{ENDS_WITH_PERMIT}'].hasValue() \
-         || {is_managed} && (object.metadata.?annotations.orValue({{}}).exists(k, k.startsWith('{DISPLACED}') \
+         || {is_managed} && (object.metadata.?annotations.orValue(null) != null \
+         && object.metadata.annotations.exists(k, k.startsWith('{DISPLACED}') \
          && !({was_managed} && oldObject.metadata.?annotations[?k].orValue('') == object.metadata.annotations[k])) \
          || object.metadata.?managedFields.orValue([]).exists(f, f.?manager.orValue('').startsWith('{PERMIT_PREFIX}') \
          && !({was_managed} && f in oldObject.metadata.?managedFields.orValue([]))))"

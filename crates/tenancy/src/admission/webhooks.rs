@@ -291,10 +291,7 @@ impl Hook {
 
     /// Exempts the objects that the manager generates, and updates by the components of the cluster.
     fn for_workloads(self, manager: &str) -> Self {
-        let is_generated = format!(
-            "has(object.metadata.labels) && {0} in object.metadata.labels && object.metadata.labels[{0}] == '{CONTROLLER}'",
-            quote(MANAGED_BY)
-        );
+        let is_generated = format!("object.?metadata.?labels[?{}].orValue('') == '{CONTROLLER}'", quote(MANAGED_BY));
         self.when("not-an-update-by-the-cluster", format!("request.operation == 'CREATE' || {}", not_cluster()))
             .when("not-generated", format!("request.userInfo.username != {} || !({is_generated})", quote(manager)))
     }
@@ -348,8 +345,10 @@ fn outside_tenants() -> String {
     format!("!({SUPERUSER} || {})", in_a_tenant())
 }
 
+/// Matches if the new or the old object has labels, and passes a `test`. A server-side apply leaves `null` in the place of a
+/// custom resource's empty map, and an error in a condition would reject the write.
 fn any_object(test: &str) -> String {
-    format!("[object, oldObject].exists(o, o != null && has(o.metadata) && has(o.metadata.labels) && {test})")
+    format!("[object, oldObject].exists(o, o != null && o.?metadata.?labels.orValue(null) != null && {test})")
 }
 
 fn has_label(label: &str) -> String {
@@ -368,6 +367,18 @@ fn is_marked() -> String {
 mod tests {
     use super::HAS_UNAPPLIED_ORPHANS;
     use crate::resources::condition::{ApplyCondition, Mode};
+
+    #[test]
+    fn the_conditions_on_metadata_accept_null_for_an_empty_map() {
+        let conditions = [super::has_label("a"), super::is_marked(), super::super::permit_records::is_concerned()];
+        for metadata in ["{labels: null}", "{labels: {projectcapsule.dev/managed-by: other}, annotations: null}"] {
+            let object = object::yaml::parse(format!("metadata: {metadata}").as_bytes()).unwrap();
+            for expression in &conditions {
+                let condition = ApplyCondition::new(&expression.replace("oldObject", "object"), Mode::New).unwrap();
+                assert!(!condition.evaluate(Some(&object), jiff::Timestamp::UNIX_EPOCH).unwrap(), "{metadata}");
+            }
+        }
+    }
 
     #[test]
     fn the_deletion_of_a_replication_is_reviewed_unless_its_orphan_policy_is_applied() {
