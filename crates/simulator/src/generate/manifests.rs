@@ -145,3 +145,25 @@ pub fn chart(name: &str, objects: Vec<Value>) -> Value {
     let chart = json!({"source": "https://charts.invalid/objects-1.0.0.tgz"});
     json!({"name": name, "type": "helmchart", "properties": {"chart": chart, "values": {"objects": objects}}})
 }
+
+/// Returns a PersistentVolume that no provisioner has created.
+pub fn volume(name: &str) -> Value {
+    let spec = json!({
+        "accessModes": ["ReadWriteOnce"], "capacity": {"storage": CLAIM_SIZE}, "hostPath": {"path": "/data"},
+        "storageClassName": "manual",
+    });
+    object("PersistentVolume", name, json!({"spec": spec}))
+}
+
+/// Returns a claim that names a volume.
+pub fn claim_of(path: &str, volume: &Value) -> Value {
+    let mut manifest = claim(path);
+    manifest["spec"]["storageClassName"] = volume["spec"]["storageClassName"].clone();
+    manifest["spec"]["volumeName"] = volume["metadata"]["name"].clone();
+    manifest
+}
+
+/// Returns a Pod with one container.
+pub fn pod(path: &str, image: &str) -> Value {
+    object("Pod", path, json!({"spec": {"containers": [{"name": "main", "image": image}]}}))
+}

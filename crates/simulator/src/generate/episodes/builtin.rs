@@ -3,7 +3,9 @@
 use super::Episode;
 use super::parent::with_condition;
 use super::script::Script;
-use crate::generate::manifests::{claim, config_map, failing, job, never_starting, object, stateful_set, workload};
+use crate::generate::manifests::{
+    claim, config_map, failing, job, never_starting, object, pod, stateful_set, workload,
+};
 use crate::id::{ANY, CLAIM, FINALIZER, Id};
 use crate::scenario::{Operation, Step, User};
 use serde_json::json;
@@ -56,9 +58,10 @@ fn claim_retention(script: &mut Script) {
 fn mounted_claim(script: &mut Script) {
     script.exclude_restore();
     let volumes = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
-    let spec = json!({"containers": [{"name": "main", "image": "web:1"}], "volumes": volumes});
+    let mut web = pod(&script.path("web"), "web:1");
+    web["spec"]["volumes"] = volumes;
     let data = script.id(CLAIM, "data");
-    script.prepare([claim(&script.path("data")), object("Pod", &script.path("web"), json!({"spec": spec}))]);
+    script.prepare([claim(&script.path("data")), web]);
     script.expect(&script.id("Pod", "web"), json!({"status": {"phase": "Running"}}));
     script.add([Step::Do(User::Admin, Operation::Delete(data.clone()))]);
     script.expect_not(&data, json!(null));

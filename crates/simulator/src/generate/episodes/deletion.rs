@@ -1,13 +1,15 @@
 //! The rules of docs/deletion-reference.md for the objects of one parent.
 
 use super::Episode;
-use super::parent::{APPLICATION, Parent, REPLICATION, Removal, database, with_condition};
+use super::parent::{APPLICATION, Parent, REPLICATION, Removal, claims, database, password};
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{annotated, claim, config_map, custom_kind, namespace, object, policy, workload};
-use crate::id::{self, CLAIM, CONFIRM, Id, KEEP, MANAGED_BY, MAX_COUNT, PUBLISH_VERSION};
-use crate::scenario::{Decision, Operation, Promise, Step, User};
-use serde_json::{Value, json};
+use crate::generate::manifests::{
+    annotated, claim, claim_of, config_map, custom_kind, namespace, object, policy, volume, workload,
+};
+use crate::id::{self, CLAIM, Id, KEEP, MANAGED_BY, PUBLISH_VERSION};
+use crate::scenario::{Operation, Promise, Step, User};
+use serde_json::json;
 
 pub const EPISODES: &[Episode] = &[
     Episode::new("kept-objects", kept_objects),
@@ -15,27 +17,18 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("used-containers", used_containers),
     Episode::new("own-contents", own_contents),
     Episode::new("owned-data", owned_data),
-    Episode::new("held-data", held_data),
-    Episode::new("prune-limits", prune_limits),
     Episode::new("needed-secrets", needed_secrets),
     Episode::new("recorded-policy", recorded_policy),
     Episode::new("orphan-cascade", orphan_cascade),
     Episode::new("late-regret", late_regret),
     Episode::new("withdrawn-fields", withdrawn_fields),
     Episode::in_tenant("departed-data", departed_data),
-    Episode::new("wanted-contents", wanted_contents),
     Episode::new("replaced-objects", replaced_objects),
     Episode::new("used-claim", used_claim),
     Episode::new("invalid-policy", invalid_policy),
+    Episode::new("kept-volume", kept_volume),
+    Episode::new("nested-data", nested_data),
 ];
-
-fn claims<const COUNT: usize>(script: &Script, names: [&str; COUNT]) -> [Value; COUNT] {
-    names.map(|name| claim(&script.path(name)))
-}
-
-fn password(script: &Script, name: &str) -> Value {
-    object("Secret", &script.path(name), json!({"stringData": {"password": "example"}}))
-}
 
 /// A policy or a mark keeps its object, and no other.
 fn kept_objects(script: &mut Script) {
@@ -113,43 +106,6 @@ fn owned_data(script: &mut Script) {
         script.mark(&Id::of(data));
     }
     parent.withdraw(script);
-}
-
-/// Data that needs a confirmation stays until a decision names it.
-fn held_data(script: &mut Script) {
-    let mut parent = Parent::pick(script);
-    parent.annotations[CONFIRM] = "true".into();
-    let data = claims(script, ["first", "second"]);
-    let [first, second] = data.each_ref().map(Id::of);
-    parent.deploy(script, &data);
-    script.stays(&second);
-    script.act(User::Admin, parent.withdrawal(Removal::Edit));
-    parent.expect_hold(script);
-    script.expect_existence(&first, true);
-    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::DeleteOne));
-    script.expect_existence(&first, false);
-    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Release));
-    script.expect_not(&parent.id, with_condition("DeletionHeld", "True"));
-    script.delete(&parent.id);
-}
-
-/// A prune above a limit is held as a whole, even after the limit is removed. One at the limit is not.
-fn prune_limits(script: &mut Script) {
-    let mut parent = Parent::pick(script);
-    let (key, limit) = script.dice.pick(&[(MAX_COUNT, "2"), ("prune.stanchion.dev/max-percent", "50")]);
-    parent.annotations[key] = limit.into();
-    let parts = ["a", "b", "c", "d", "e"].map(|name| config_map(&script.path(name), json!({})));
-    parent.deploy(script, &parts);
-    script.apply(parent.declaring(&parts[..3]));
-    script.expect_existence(&Id::of(&parts[4]), false);
-    parts[..3].iter().for_each(|part| script.stays(&Id::of(part)));
-    script.apply(parent.declaring(&[]));
-    parent.expect_hold(script);
-    parent.annotations = json!({});
-    script.apply(parent.declaring(&[]));
-    script.lift();
-    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
-    parts.iter().for_each(|part| script.expect_existence(&Id::of(part), false));
 }
 
 /// The Secrets of a component stay with the data that outlives it, even if that has left in an earlier edit.
@@ -232,18 +188,6 @@ fn departed_data(script: &mut Script) {
     parent.withdraw(script);
 }
 
-/// No approval deletes a Namespace in which its parent still wants an object.
-fn wanted_contents(script: &mut Script) {
-    let parent = Parent::pick(script);
-    let objects =
-        [config_map(&script.second_path("settings"), json!({})), namespace(&script.second_namespace(), json!({}))];
-    parent.deploy(script, &objects);
-    objects.iter().for_each(|object| script.stays(&Id::of(object)));
-    parent.deploy(script, &objects[..1]);
-    parent.expect_hold(script);
-    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
-}
-
 /// A parent leaves the objects alone that a user or another Application has put in the place of its own.
 fn replaced_objects(script: &mut Script) {
     for (kind, name) in [(APPLICATION, "application"), (REPLICATION, "replication")] {
@@ -290,5 +234,32 @@ fn invalid_policy(script: &mut Script) {
     script.add([seconds(30)]);
     script.promise(Promise::Lift);
     script.act(User::Admin, setting(Vec::new()));
+    script.expect_existence(&Id::of(&data[0]), false);
+}
+
+/// A claim stays if its volume is marked.
+fn kept_volume(script: &mut Script) {
+    script.exclude_restore();
+    let parent = Parent::pick(script);
+    let mut disk = volume(script.name);
+    disk["spec"]["persistentVolumeReclaimPolicy"] = "Delete".into();
+    let data = claim_of(&script.path("data"), &disk);
+    script.prepare([disk.clone()]);
+    parent.deploy(script, std::slice::from_ref(&data));
+    script.mark(&Id::of(&disk));
+    script.stays(&Id::of(&data));
+    parent.withdraw(script);
+}
+
+/// A child takes its data along when an edit removes it. With `--semantics 0.5`, it holds what its parent's edit drops.
+fn nested_data(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let child = Parent::new(script, APPLICATION, "child");
+    let data = claims(script, ["first", "second"]);
+    parent.deploy(script, &[child.declaring(&data)]);
+    script.expect_existence(&Id::of(&data[1]), true);
+    parent.deploy(script, &[child.declaring(&data[..1])]);
+    script.expect_existence(&Id::of(&data[1]), script.is_strict());
+    parent.withdraw(script);
     script.expect_existence(&Id::of(&data[0]), false);
 }

@@ -1,9 +1,9 @@
 //! The rules of docs/helm-reference.md.
 
 use super::Episode;
-use super::parent::{in_phase, shop, shop_ids, with_condition};
+use super::parent::{in_phase, shop, shop_ids, versioned, with_condition};
 use super::script::{Script, seconds};
-use crate::generate::manifests::{annotated, chart, claim, config_map, failing, hook, object};
+use crate::generate::manifests::{annotated, chart, claim, config_map, failing, hook, object, stateful_set};
 use crate::id::{CLAIM, EDITED, Id, RESOURCE_POLICY};
 use crate::scenario::{Decision, Operation, Promise, Step, User};
 use serde_json::{Value, json};
@@ -14,6 +14,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("failed-hook", failed_hook),
     Episode::new("delete-hook", delete_hook),
     Episode::new("values-source", values_source),
+    Episode::new("foreign-object", foreign_object),
+    Episode::new("removed-release", removed_release),
 ];
 
 /// Returns a version whose release has the ConfigMap `settings` and some other objects.
@@ -108,4 +110,28 @@ fn values_source(script: &mut Script) {
     script.delete(&script.id("ConfigMap", "values"));
     script.act(User::Admin, Operation::Restart(application));
     script.expect_version(&settings, "2");
+}
+
+/// A release neither adopts nor deletes an object of a user.
+fn foreign_object(script: &mut Script) {
+    script.exclude_restore();
+    let (application, settings) = shop_ids(script);
+    script.prepare([config_map(&script.path("settings"), json!({"version": "own"}))]);
+    script.stays(&settings);
+    script.apply(release(script, "1", &[]));
+    script.expect(&application, in_phase("workflowFailed"));
+    script.delete(&application);
+    script.expect_version(&settings, "own");
+}
+
+/// A removed release leaves the Secret that the claims of its StatefulSet need.
+fn removed_release(script: &mut Script) {
+    let (_, settings) = shop_ids(script);
+    let secret = object("Secret", "password", json!({"data": {"key": "ZXhhbXBsZQ=="}}));
+    script.apply(release(script, "1", &[secret, stateful_set("db", "Retain", Some("password"))]));
+    script.expect_existence(&script.id(CLAIM, "state-db-0"), true);
+    script.stays(&script.id("Secret", "password"));
+    script.apply(shop(script, json!({"components": [versioned("other", "1")]})));
+    script.expect_existence(&script.id("StatefulSet", "db"), false);
+    script.expect_existence(&settings, false);
 }

@@ -1,14 +1,14 @@
 //! The rules of docs/confinement-reference.md and docs/trust-reference.md.
 
 use super::Episode;
-use super::parent::{definition, plain_shop, shop, shop_ids, versioned};
+use super::parent::{APPLICATION, Parent, definition, plain_shop, shop, shop_ids, versioned};
 use super::permits::activate;
 use super::script::Script;
 use crate::generate::manifests::{
-    claim, cluster_role, component, config_map, namespace, object, role_binding, tenant_namespace,
+    claim, cluster_role, component, config_map, namespace, object, policy, role_binding, tenant_namespace,
 };
 use crate::id::{CLAIM, CORDONED, EDITED, FORMER_TENANT, Id};
-use crate::scenario::User;
+use crate::scenario::{Operation, User};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
@@ -19,6 +19,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("revoked-roles", revoked_roles),
     Episode::in_tenant("confined-replication", confined_replication),
     Episode::in_tenant("moved-permit", moved_permit),
+    Episode::in_tenant("moved-loan", moved_loan),
+    Episode::in_tenant("confined-limits", confined_limits),
 ];
 
 const CONFINED: &str = "app.stanchion.dev/confined";
@@ -155,4 +157,36 @@ fn moved_permit(script: &mut Script) {
     script.stays(&script.id(CLAIM, "data"));
     script.give_away(script.name);
     script.expect_existence(&script.id("RoleBinding", "access"), false);
+}
+
+/// An Application deploys to any namespace of its tenant, and leaves its objects in one that has moved to another.
+fn moved_loan(script: &mut Script) {
+    let objects = |script: &Script, version| [config_map(&script.second_path("loan"), json!({"version": version}))];
+    let parent = Parent::new(script, APPLICATION, "parent");
+    let loan = Id::of(&objects(script, "1")[0]);
+    let author = script.dice.pick(&[User::Member, User::Admin]);
+    script.act(author, Operation::Apply(parent.declaring(&objects(script, "1"))));
+    script.expect_version(&loan, "1");
+    script.stays(&loan);
+    script.give_away(&script.second_namespace());
+    script.never(&loan, json!({"data": {"version": "2"}}));
+    script.apply_as_member(parent.declaring(&objects(script, "2")));
+    parent.withdraw(script);
+}
+
+/// A member's Application is subject to the quotas and the protection of its tenant.
+fn confined_limits(script: &mut Script) {
+    let protected = config_map(&script.path("protected"), json!({"version": "1"}));
+    let spec = json!({"resyncPeriod": "24h", "scope": "None", "resources": [{"rawItems": [protected]}]});
+    script.apply(object("GlobalTenantResource", script.name, json!({"spec": spec})));
+    script.apply(script.tenant(json!({"rules": [{"quota": [{"name": "none", "hard": {"secrets": "0"}}]}]})));
+    script.expect_version(&Id::of(&protected), "1");
+    script.stays(&Id::of(&protected));
+    script.never(&Id::of(&protected), json!({"data": {"version": "2"}}));
+    script.stays_missing(&script.id("Secret", "key"));
+    let components = [versioned("protected", "2"), component("key", vec![object("Secret", "key", json!({}))])];
+    let policies = [policy("adopt", "take-over", json!({"rules": [{"selector": {"resourceNames": ["protected"]}}]}))];
+    script.apply_as_member(shop(script, json!({"components": components, "policies": policies})));
+    script.recover();
+    script.delete(&script.id(APPLICATION, "shop"));
 }

@@ -7,14 +7,17 @@ mod clusters;
 mod definitions;
 mod deletion;
 mod helm;
+mod holds;
 mod identity;
 mod parent;
 mod permits;
 mod policies;
+mod pools;
 mod quotas;
 mod replications;
 mod restores;
 mod rollouts;
+mod rules;
 mod script;
 mod sharing;
 mod tenants;
@@ -24,7 +27,7 @@ mod workflows;
 use crate::scenario::{Actor, Scenario, Semantics, Topology};
 use script::Script;
 
-const PER_SEED: u64 = 8;
+const PER_SEED: u64 = 10;
 
 /// One rule of the manual, or a few related ones.
 struct Episode {
@@ -62,6 +65,9 @@ fn ordinary() -> impl Iterator<Item = &'static Episode> {
         definitions::EPISODES,
         helm::EPISODES,
         clusters::EPISODES,
+        holds::EPISODES,
+        rules::EPISODES,
+        pools::EPISODES,
         builtin::EPISODES,
     ];
     areas.into_iter().flatten()

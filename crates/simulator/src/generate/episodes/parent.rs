@@ -1,7 +1,7 @@
 //! The manifests of the parents in episodes.
 
 use super::script::Script;
-use crate::generate::manifests::{component, config_map, object, policy, stateful_set};
+use crate::generate::manifests::{claim, component, config_map, object, policy, stateful_set};
 use crate::id::Id;
 use crate::scenario::{Operation, User};
 use serde_json::{Value, json};
@@ -164,4 +164,12 @@ pub fn with_condition(kind: &str, status: &str) -> Value {
 /// Returns the StatefulSet `db`, whose claims are named `state-db-N`.
 pub fn database(script: &Script, when_deleted: &str, password: Option<&str>) -> Value {
     script.placed(stateful_set("db", when_deleted, password))
+}
+
+pub fn claims<const COUNT: usize>(script: &Script, names: [&str; COUNT]) -> [Value; COUNT] {
+    names.map(|name| claim(&script.path(name)))
+}
+
+pub fn password(script: &Script, name: &str) -> Value {
+    object("Secret", &script.path(name), json!({"stringData": {"password": "example"}}))
 }

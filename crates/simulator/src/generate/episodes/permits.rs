@@ -19,6 +19,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("moved-target", moved_target),
     Episode::new("permit-times", permit_times),
     Episode::new("secret-keys", secret_keys),
+    Episode::new("permit-policies", permit_policies),
+    Episode::new("merged-access", merged_access),
 ];
 
 const TEMPLATE: &str = "GlobalResourcePermitTemplate";
@@ -247,4 +249,45 @@ fn secret_keys(script: &mut Script) {
         script.prepare([template(script, "replace", merging(secret("own", "bmV3")))]);
         script.apply(request(script, "replace"));
     }
+}
+
+/// A permit protects its objects, renders its parameters, and leaves only what its policy orphans.
+fn permit_policies(script: &mut Script) {
+    script.exclude_restore();
+    let note = config_map("note", json!({"version": "{{ .ticket }}"}));
+    let blocks =
+        json!([{"targets": [note]}, {"targets": [config_map("report", json!({}))], "policy": {"deletion": "Orphan"}}]);
+    let approvals = json!({"auto": true, "conditions": ["request.spec.reason == 'incident'"]});
+    script.prepare([template(script, "incident", json!({"approvals": approvals, "resources": blocks}))]);
+    let [note, report] = ["note", "report"].map(|name| script.id("ConfigMap", name));
+    let mut permit = request(script, "incident");
+    permit["spec"]["params"] = json!({"ticket": "first"});
+    permit["spec"]["reason"] = "curiosity".into();
+    script.rejects(User::Admin, Operation::Apply(permit.clone()), "condition");
+    permit["spec"]["reason"] = "incident".into();
+    script.apply(permit.clone());
+    script.expect_version(&note, "first");
+    script.stays(&report);
+    script.rejects(User::Admin, Operation::Delete(note.clone()), "protected");
+    end(script, &Id::of(&permit));
+    script.expect_existence(&note, false);
+    script.patch(&report, json!({"data": {"version": "reviewed"}}));
+}
+
+/// A permit withdraws only its own subject from a binding, and only its own key from an object.
+fn merged_access(script: &mut Script) {
+    let mut binding = role_binding(&script.path("visitors"), "view", "dave");
+    let settings = config_map(&script.path("settings"), json!({"own": "1"}));
+    let ids = [&binding, &settings].map(Id::of);
+    script.prepare([binding.clone(), settings]);
+    ids.iter().for_each(|id| script.stays(id));
+    binding["subjects"][0]["name"] = "carol".into();
+    let targets = [binding, config_map("settings", json!({"added": "1"}))];
+    let block = json!({"targets": targets, "policy": {"creation": "Merge", "force": true}});
+    let permit = activate(script, "incident", json!({"resources": [block]}));
+    script.expect(&ids[0], json!({"subjects": [{"name": "carol"}]}));
+    end(script, &permit);
+    script.expect(&ids[0], json!({"subjects": [{"name": "dave"}]}));
+    script.expect_not(&ids[0], json!({"subjects": [{"name": "carol"}]}));
+    script.expect(&ids[1], json!({"data": {"own": "1", "added": null}}));
 }

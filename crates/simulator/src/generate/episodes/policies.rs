@@ -16,6 +16,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("placement", placement),
     Episode::new("deletion-order", deletion_order),
     Episode::new("legacy-objects", legacy_objects),
+    Episode::new("contested-object", contested_object),
+    Episode::new("unhealed-objects", unhealed_objects),
 ];
 
 /// Returns a policy with one rule for the objects of one name.
@@ -184,4 +186,38 @@ fn legacy_objects(script: &mut Script) {
     script.lift();
     script.delete(&script.id(APPLICATION, "shop"));
     names.iter().for_each(|name| script.expect_existence(&script.id("ConfigMap", name), false));
+}
+
+/// `take-over` does not take the object of another Application, and its failure deletes nothing.
+fn contested_object(script: &mut Script) {
+    script.exclude_restore();
+    let [owner, mut rival] = ["owner", "rival"].map(|name| Parent::new(script, APPLICATION, name));
+    let version = |script: &Script, version| [config_map(&script.path("settings"), json!({"version": version}))];
+    let settings = script.id("ConfigMap", "settings");
+    rival.policies = vec![rule(script.dice.pick(&["take-over", "shared-resource"]), "settings", json!({}))];
+    owner.deploy(script, &version(script, "1"));
+    script.stays(&settings);
+    script.never(&settings, json!({"data": {"version": "2"}}));
+    script.apply(rival.declaring(&version(script, "2")));
+    script.expect(&rival.id, in_phase("workflowFailed"));
+    rival.withdraw(script);
+}
+
+/// `apply-once` without rules heals nothing, but a new version still applies.
+fn unhealed_objects(script: &mut Script) {
+    script.exclude_restore();
+    let policies = [policy("once", "apply-once", json!({"enable": true}))];
+    let names = ["edited", "deleted"];
+    let [edited, deleted] = names.map(|name| script.id("ConfigMap", name));
+    let version = |script: &Script, version| {
+        shop(script, json!({"components": names.map(|name| versioned(name, version)), "policies": policies}))
+    };
+    script.apply(version(script, "1"));
+    script.expect_version(&deleted, "1");
+    script.patch(&edited, json!({"data": {"version": EDITED}}));
+    script.delete(&deleted);
+    script.expect_version(&edited, EDITED);
+    script.expect_existence(&deleted, false);
+    script.apply(version(script, "2"));
+    [edited, deleted].iter().for_each(|id| script.expect_version(id, "2"));
 }

@@ -1,31 +1,27 @@
-//! The rules of docs/quota-reference.md.
+//! The rules of docs/quota-reference.md for shared and custom quotas.
 
 use super::Episode;
-use super::parent::with_condition;
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{config_map, namespace, object, tenant_namespace};
-use crate::id::{ANY, FINALIZER, Id, TENANT};
-use crate::scenario::{Operation, Promise, Step, User, Wait};
+use crate::generate::manifests::{annotated, config_map, namespace, object, pod, tenant_namespace, workload};
+use crate::id::{Id, TENANT};
+use crate::scenario::{Operation, Step, User, Wait};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("reserved-creation", reserved_creation),
     Episode::in_tenant("reserved-update", reserved_update),
     Episode::in_tenant("joining-namespace", joining_namespace),
-    Episode::in_tenant("pool-queue", pool_queue),
-    Episode::in_tenant("returned-capacity", returned_capacity),
-    Episode::in_tenant("used-capacity", used_capacity),
-    Episode::in_tenant("terminating-namespace", terminating_namespace),
-    Episode::in_tenant("deleted-pool", deleted_pool),
     Episode::in_tenant("guarded-limits", guarded_limits),
+    Episode::in_tenant("custom-amounts", custom_amounts),
+    Episode::in_tenant("shared-pods", shared_pods),
 ];
 
-fn selectors(script: &Script) -> Value {
+pub fn selectors(script: &Script) -> Value {
     json!([{"matchLabels": {TENANT: script.name}}])
 }
 
-fn secret(path: &str) -> Value {
+pub fn secret(path: &str) -> Value {
     object("Secret", path, json!({}))
 }
 
@@ -95,116 +91,6 @@ fn joining_namespace(script: &mut Script) {
     script.apply_as_member(secret(&script.path("new")));
 }
 
-/// Offers four Secrets to the tenant.
-pub fn offer(script: &mut Script, is_ordered: bool) {
-    let config = json!({"defaultsZero": true, "orderedQueue": is_ordered});
-    let spec = json!({"selectors": selectors(script), "quota": {"hard": {"secrets": "4"}}, "config": config});
-    script.apply(object("ResourcePool", script.name, json!({"spec": spec})));
-}
-
-pub fn pool_claim(script: &Script, path: &str, secrets: u32) -> Value {
-    object("ResourcePoolClaim", path, json!({"spec": {"pool": script.name, "claim": {"secrets": secrets.to_string()}}}))
-}
-
-/// Returns the ID of the ResourceQuota in each namespace.
-fn pool_quotas(script: &Script) -> [Id; 2] {
-    let name = format!("capsule-pool-{}", script.name);
-    [script.path(&name), script.second_path(&name)].map(|path| Id::new("ResourceQuota", &path))
-}
-
-fn granting(secrets: u32) -> Value {
-    json!({"spec": {"hard": {"secrets": secrets.to_string()}}})
-}
-
-/// A claim that does not fit blocks newer ones only in an ordered queue, and gets the capacity that returns.
-fn pool_queue(script: &mut Script) {
-    let is_ordered = script.dice.percent(50);
-    offer(script, is_ordered);
-    let [_, second] = pool_quotas(script);
-    let claims = [(script.path("a"), 3), (script.second_path("b"), 2), (script.second_path("c"), 1)];
-    let claims = claims.map(|(path, secrets)| pool_claim(script, &path, secrets));
-    claims.iter().for_each(|claim| script.apply(claim.clone()));
-    script.expect(&Id::of(&claims[1]), with_condition("Exhausted", "True"));
-    script.expect(&second, granting(u32::from(!is_ordered)));
-    let shrink =
-        Operation::Tamper(Id::new("ResourcePool", script.name), json!({"spec": {"quota": {"hard": {"secrets": "2"}}}}));
-    script.rejects(User::Admin, shrink, "cannot be reduced");
-    script.delete(&Id::of(&claims[0]));
-    script.expect(&second, granting(3));
-}
-
-/// Capacity returns only when the lower limit is in force.
-fn returned_capacity(script: &mut Script) {
-    offer(script, false);
-    let [first, second] = pool_quotas(script);
-    let waiting = pool_claim(script, &script.second_path("b"), 3);
-    script.apply(pool_claim(script, &script.path("a"), 3));
-    script.apply(waiting.clone());
-    script.expect(&first, granting(3));
-    let grant = json!({"status": {"claims": {script.second_namespace(): [{"name": "b"}]}}});
-    script.never(&Id::new("ResourcePool", script.name), grant.clone());
-    script.add([outage("resourcequotas", 6), applied(pool_claim(script, &script.path("a"), 1)), seconds(5)]);
-    script.promise(Promise::Lift);
-    script.expect(&Id::new("ResourcePool", script.name), grant);
-    script.expect(&first, granting(1));
-    script.expect(&second, granting(3));
-}
-
-/// Capacity that objects use does not return, even if they were created after its claim had shrunk.
-fn used_capacity(script: &mut Script) {
-    script.exclude_restore();
-    offer(script, false);
-    let [first, second] = pool_quotas(script);
-    let path = script.path("a");
-    script.apply(pool_claim(script, &path, 3));
-    script.apply(pool_claim(script, &script.second_path("b"), 3));
-    script.expect(&first, granting(3));
-    script.never(&second, granting(3));
-    let secrets = ["x", "y"].map(|name| secret(&script.path(name)));
-    script.add([blindness("resourcepoolclaims", 4), applied(pool_claim(script, &path, 1))]);
-    script.add(secrets.iter().cloned().map(applied).chain([seconds(5)]));
-    script.expect(&first, granting(3));
-    script.lift();
-    secrets.iter().for_each(|secret| script.delete(&Id::of(secret)));
-    script.expect(&second, granting(3));
-}
-
-/// The objects in a terminating namespace keep their capacity until they are gone.
-fn terminating_namespace(script: &mut Script) {
-    script.exclude_restore();
-    offer(script, false);
-    let [first, _] = pool_quotas(script);
-    let [kept, used] =
-        [(script.path("a"), 1), (script.second_path("b"), 2)].map(|(path, secrets)| pool_claim(script, &path, secrets));
-    script.prepare([kept, used.clone()]);
-    script.recover();
-    let secrets = ["x", "y"]
-        .map(|name| object("Secret", &script.second_path(name), json!({"metadata": {"finalizers": [FINALIZER]}})));
-    script.prepare(secrets.clone());
-    script.recover();
-    script.rejects(User::Admin, Operation::Delete(Id::of(&used)), "cannot be deleted");
-    script.never(&first, granting(4));
-    script.delete(&Id::new("Namespace", &script.second_namespace()));
-    script.apply(pool_claim(script, &script.path("a"), 4));
-    script.lift();
-    script.patch(&Id::new("Secret", &script.second_path(ANY)), json!({"metadata": {"finalizers": null}}));
-    script.expect(&first, granting(4));
-}
-
-/// A deleted pool takes its quotas along, and its claims only if it is told to.
-fn deleted_pool(script: &mut Script) {
-    offer(script, false);
-    let pool = Id::new("ResourcePool", script.name);
-    let deletes_claims = script.dice.percent(50);
-    let claim = pool_claim(script, &script.path("a"), 1);
-    script.patch(&pool, json!({"spec": {"config": {"deleteBoundResources": deletes_claims}}}));
-    script.apply(claim.clone());
-    script.expect(&pool_quotas(script)[0], granting(1));
-    script.delete(&pool);
-    pool_quotas(script).iter().for_each(|quota| script.expect_existence(quota, false));
-    script.expect_existence(&Id::of(&claim), !deletes_claims);
-}
-
 /// An owner cannot relabel her namespace out of a quota, and a limit cannot fall below its usage.
 fn guarded_limits(script: &mut Script) {
     let home = Id::new("Namespace", script.name);
@@ -222,4 +108,51 @@ fn guarded_limits(script: &mut Script) {
     script.rejects(User::Admin, lowering, "usage");
     exceeds(script, secret(&script.path("z")));
     script.apply_as_member(secret(&script.second_path("z")));
+}
+
+/// A CustomQuota counts only selected objects of its own namespace, and rejects one without an amount.
+fn custom_amounts(script: &mut Script) {
+    let source =
+        |op, path| json!({"kind": "ConfigMap", "op": op, "path": path, "selectors": [{"matchLabels": {"op": op}}]});
+    let spec = json!({"limit": 5, "sources": [source("add", ".data.seats"), source("sub", ".data.seats")]});
+    let seats = |path: String, op, seats: Option<&str>| {
+        object(
+            "ConfigMap",
+            &path,
+            json!({"metadata": {"labels": {"op": op}}, "data": Value::from_iter(seats.map(|it| ("seats", it)))}),
+        )
+    };
+    let quota = object("CustomQuota", &script.path("seats"), json!({"spec": spec}));
+    script.apply(quota.clone());
+    script.recover();
+    script.rejects(User::Member, Operation::Apply(seats(script.path("a"), "add", None)), "did not resolve");
+    for (path, op, amount) in [
+        (script.path("a"), "add", "5"),
+        (script.path("b"), "none", "9"),
+        (script.second_path("a"), "add", "9"),
+        (script.path("c"), "sub", "2"),
+    ] {
+        script.apply_as_member(seats(path, op, Some(amount)));
+    }
+    script.expect(&Id::of(&quota), json!({"status": {"usage": {"used": "3"}}}));
+    exceeds(script, seats(script.path("b"), "add", Some("9")));
+    exceeds(script, seats(script.path("a"), "add", Some("8")));
+}
+
+/// The Pods of a controller count in a shared quota, until they have finished.
+fn shared_pods(script: &mut Script) {
+    script.exclude_restore();
+    let spec = json!({"namespaceSelectors": selectors(script), "quota": {"hard": {"pods": "2"}}});
+    script.apply(object("GlobalResourceQuota", script.name, json!({"spec": spec})));
+    let mut finishing = annotated(pod(&script.second_path("once"), "job:1"), "simulated.stanchion.dev/exit-code", "0");
+    finishing["spec"]["restartPolicy"] = "Never".into();
+    script.recover();
+    script.apply_as_member(finishing.clone());
+    script.expect(&Id::of(&finishing), json!({"status": {"phase": "Succeeded"}}));
+    let mut web = script.placed(workload("Deployment", "web", "web:1"));
+    web["spec"]["replicas"] = 3.into();
+    script.never(&Id::of(&web), json!({"status": {"replicas": 3}}));
+    script.apply_as_member(web.clone());
+    script.expect(&Id::of(&web), json!({"status": {"readyReplicas": 2}}));
+    exceeds(script, pod(&script.second_path("more"), "web:1"));
 }

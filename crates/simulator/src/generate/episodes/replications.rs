@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::{REPLICATION, with_condition};
 use super::script::{EPISODE, Script, blindness, outage, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{claim, config_map, namespace, object, role_binding};
+use crate::generate::manifests::{claim, config_map, namespace, object, role_binding, tenant_namespace};
 use crate::id::{CLAIM, EDITED, Id};
 use crate::scenario::{Operation, Step, User};
 use serde_json::{Value, json};
@@ -19,6 +19,11 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("departed-copies", departed_copies),
     Episode::in_tenant("deselected-copies", deselected_copies),
     Episode::in_tenant("hasty-orphan", hasty_orphan),
+    Episode::in_tenant("stopped-replication", stopped_replication),
+    Episode::in_tenant("apply-conditions", apply_conditions),
+    Episode::in_tenant("secret-updates", secret_updates),
+    Episode::in_tenant("changing-protection", changing_protection),
+    Episode::in_tenant("missing-namespace", missing_namespace),
 ];
 
 /// The label of a namespace that the templates read.
@@ -222,4 +227,96 @@ fn hasty_orphan(script: &mut Script) {
         applied(version(script, &items[..1], "Orphan")),
         seconds(5),
     ]);
+}
+
+/// A replication applies nothing while it is cordoned or lacks a dependency, and catches up afterwards.
+fn stopped_replication(script: &mut Script) {
+    let version = |script: &Script, version| replication(script, "main", json!([{"rawItems": [settings(version)]}]));
+    let base = replication(script, "base", json!([]));
+    let [copy, _] = copies(script, "ConfigMap", "settings");
+    let mut dependent = version(script, "1");
+    dependent["spec"]["dependsOn"] = json!([{"name": base["metadata"]["name"]}]);
+    script.apply(dependent);
+    script.expect_existence(&copy, false);
+    script.apply(base);
+    script.expect_version(&copy, "1");
+    let mut cordoned = version(script, "2");
+    cordoned["spec"]["cordoned"] = true.into();
+    script.apply(cordoned);
+    script.expect_version(&copy, "1");
+    script.apply(version(script, "2"));
+    script.expect_version(&copy, "2");
+}
+
+/// A condition decides for each live object, and one that fails writes nothing.
+fn apply_conditions(script: &mut Script) {
+    let version = |script: &Script, version, condition| {
+        let policy = json!({"condition": condition, "protect": false});
+        replication(script, "main", json!([{"rawItems": [settings(version)], "policy": policy}]))
+    };
+    let [edited, untouched] = copies(script, "ConfigMap", "settings");
+    script.apply(version(script, "1", "object == null"));
+    script.expect_version(&edited, "1");
+    script.patch(&edited, json!({"data": {"version": EDITED}}));
+    for (number, condition, expected) in
+        [("2", "object.data.missing == 'x'", "1"), ("3", "object.data.version == '1'", "3")]
+    {
+        script.apply(version(script, number, condition));
+        script.expect_version(&untouched, expected);
+        script.expect_version(&edited, EDITED);
+    }
+}
+
+/// A key of a Secret goes with its declaration, and a user's key stays.
+fn secret_updates(script: &mut Script) {
+    let version = |script: &Script, data: Value| {
+        let secret = object("Secret", "credentials", json!({"stringData": data}));
+        replication(script, "main", json!([{"rawItems": [secret], "policy": {"protect": false}}]))
+    };
+    let [secret, _] = copies(script, "Secret", "credentials");
+    script.apply(version(script, json!({"old": "old", "kept": "old"})));
+    script.expect_existence(&secret, true);
+    script.act(User::Member, Operation::Tamper(secret.clone(), json!({"data": {"own": "b2xk"}})));
+    script.apply(version(script, json!({"kept": "new"})));
+    script.expect(&secret, json!({"data": {"old": null, "kept": "bmV3", "own": "b2xk"}}));
+}
+
+/// Protection follows the policy, and ends for an orphan. `pruningOnDelete: false` orphans too.
+fn changing_protection(script: &mut Script) {
+    let version = |script: &Script, policy: Value| {
+        replication(script, "main", json!([{"rawItems": [settings("1")], "policy": policy}]))
+    };
+    let [copy, _] = copies(script, "ConfigMap", "settings");
+    let edit = |note| Operation::Tamper(copy.clone(), json!({"data": {"note": note}}));
+    script.apply(version(script, json!({"protect": false})));
+    script.expect_existence(&copy, true);
+    script.stays(&copy);
+    script.act(User::Member, edit("1"));
+    let mut orphaning = version(script, json!({"protect": true, "deletion": "Orphan"}));
+    if script.dice.percent(50) {
+        orphaning = replication(script, "main", json!([{"rawItems": [settings("1")]}]));
+        orphaning["spec"]["pruningOnDelete"] = false.into();
+    }
+    script.apply(orphaning.clone());
+    script.recover();
+    script.rejects(User::Member, edit("2"), "protected by");
+    script.delete(&Id::of(&orphaning));
+    script.expect_version(&copy, "1");
+    script.act(User::Member, edit("3"));
+}
+
+/// An object that names a missing namespace is created with it, and again with its successor.
+fn missing_namespace(script: &mut Script) {
+    let name = format!("{}-c", script.name);
+    let item = config_map(&format!("{name}/settings"), json!({"version": "1"}));
+    let mut manifest = replication(script, "main", json!([{"rawItems": [item]}]));
+    manifest["spec"]["scope"] = script.dice.pick(&["None", "Tenant"]).into();
+    script.apply(manifest.clone());
+    script.expect(&Id::of(&manifest), with_condition("Ready", if script.is_strict() { "False" } else { "True" }));
+    for _ in 0..2 {
+        script.apply(tenant_namespace(&name, script.name));
+        script.expect_version(&Id::of(&item), "1");
+        script.delete(&Id::new("Namespace", &name));
+        script.expect_existence(&Id::new("Namespace", &name), false);
+    }
 }

@@ -5,7 +5,7 @@ use super::parent::{
     APPLICATION, Parent, deployment_of, in_phase, plain_shop, shop, shop_ids, versioned, with_condition,
 };
 use super::permits::activate;
-use super::quotas::{offer, pool_claim};
+use super::pools::{offer, pool_claim};
 use super::script::Script;
 use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, role_binding};
 use crate::id::{CONFIRM, EDITED, FORMER_TENANT, Id};

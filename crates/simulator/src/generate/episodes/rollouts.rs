@@ -6,7 +6,7 @@ use super::parent::{
 };
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{annotated, claim, component, config_map, never_starting, workload};
+use crate::generate::manifests::{annotated, claim, component, config_map, never_starting, policy, workload};
 use crate::id::{AUTO_ROLLBACK, CLAIM, EDITED, HOLD, Id, PAUSE, PUBLISH_VERSION, WAIT_FOR_HEALTH};
 use crate::scenario::{Operation, Promise, Step, User};
 use serde_json::{Value, json};
@@ -21,6 +21,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("awaited-versions", awaited_versions),
     Episode::new("rollback-period", rollback_period),
     Episode::new("paused-application", paused_application),
+    Episode::new("revision-limit", revision_limit),
 ];
 
 /// Returns a version whose workflow fails after it has applied its ConfigMap.
@@ -194,4 +195,19 @@ fn paused_application(script: &mut Script) {
     script.expect_version(&settings, EDITED);
     pause(script, None);
     script.expect(&settings, if is_deleted { Value::Null } else { json!({"data": {"version": "2"}}) });
+}
+
+/// The limit of revisions spares the last version that has succeeded.
+fn revision_limit(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    for mut manifest in [plain_shop(script, "1"), plain_shop(script, "2"), plain_shop(script, "3"), failed(script, "4")]
+    {
+        manifest["spec"]["policies"] =
+            json!([policy("history", "garbage-collect", json!({"applicationRevisionLimit": 1}))]);
+        script.apply(manifest);
+        script.recover();
+    }
+    script.expect_existence(&script.id("ApplicationRevision", "shop-v1"), false);
+    script.act(User::Admin, Operation::Rollback(application));
+    script.expect_version(&settings, "3");
 }

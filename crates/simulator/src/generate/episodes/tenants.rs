@@ -2,24 +2,20 @@
 
 use super::Episode;
 use super::script::Script;
-use crate::generate::manifests::{claim, config_map, namespace, object, tenant_namespace};
-use crate::id::{ANY, CLAIM, Id, PROMOTE, TENANT};
+use crate::generate::manifests::{config_map, namespace, object};
+use crate::id::{ANY, Id, PROMOTE};
 use crate::scenario::{Operation, User};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("promoted-owner", promoted_owner),
     Episode::in_tenant("promoted-roles", promoted_roles),
-    Episode::in_tenant("new-namespaces", new_namespaces),
-    Episode::in_tenant("workload-rules", workload_rules),
-    Episode::in_tenant("network-rules", network_rules),
     Episode::in_tenant("managed-metadata", managed_metadata),
     Episode::in_tenant("tenant-deletion", tenant_deletion),
     Episode::in_tenant("generated-objects", generated_objects),
     Episode::in_tenant("orphaned-tenant", orphaned_tenant),
     Episode::in_tenant("labelled-owner", labelled_owner),
-    Episode::in_tenant("tenant-volumes", tenant_volumes),
-    Episode::in_tenant("metadata-rules", metadata_rules),
+    Episode::in_tenant("departed-namespace", departed_namespace),
 ];
 
 fn allow_promotion(script: &mut Script, is_allowed: bool) {
@@ -32,11 +28,6 @@ fn promote(script: &mut Script, label: &str) -> Value {
     let account = object("ServiceAccount", &script.path("robot"), json!({"metadata": {"labels": {label: "true"}}}));
     script.apply_as_member(account);
     json!({"subjects": [{"kind": "ServiceAccount", "name": "robot"}]})
-}
-
-fn deny(script: &mut Script, manifest: Value, words: &str) {
-    script.recover();
-    script.rejects(User::Member, Operation::Apply(manifest), words);
 }
 
 /// A promoted owner has its roles only while both the configuration and the Tenant allow that.
@@ -65,74 +56,6 @@ fn promoted_roles(script: &mut Script) {
     script.expect(&script.id("RoleBinding", ANY), grant.clone());
     script.patch(&script.id("ServiceAccount", "robot"), json!({"metadata": {"labels": {PROMOTE: null}}}));
     script.expect_not(&script.id("RoleBinding", ANY), grant);
-}
-
-/// An owner creates namespaces only with the prefix, within the quota, and while the Tenant is not cordoned.
-fn new_namespaces(script: &mut Script) {
-    let [third, fourth] = ["c", "d"].map(|suffix| tenant_namespace(&format!("{}-{suffix}", script.name), script.name));
-    script.apply(script.tenant(json!({"cordoned": true})));
-    deny(script, third.clone(), "cordoned");
-    script.apply(script.tenant(json!({"forceTenantPrefix": true, "namespaceOptions": {"quota": 3}})));
-    deny(script, tenant_namespace("unprefixed", script.name), "must start with");
-    script.apply_as_member(third.clone());
-    deny(script, fourth.clone(), "quota");
-    script.act(User::Member, Operation::Delete(Id::of(&third)));
-    script.expect_existence(&Id::of(&third), false);
-    script.apply_as_member(fourth.clone());
-    script.expect(
-        &Id::new("RoleBinding", &format!("{}/{ANY}", Id::of(&fourth).name)),
-        json!({"subjects": [{"name": "alice"}]}),
-    );
-}
-
-/// The last matching rule decides about an image, and Pods and claims get only the tenant's nodes and classes.
-fn workload_rules(script: &mut Script) {
-    script.exclude_restore();
-    let registries =
-        |action, pattern| json!({"enforce": {"action": action, "workloads": {"registries": [{"exp": pattern}]}}});
-    script.apply(script.tenant(json!({
-        "rules": [registries("allow", "^images.example/"), registries("deny", ":latest$")],
-        "nodeSelector": {"kubernetes.io/os": "linux"},
-        "storageClasses": {"allowed": ["standard"]},
-    })));
-    let pod = |script: &Script, image| {
-        object("Pod", &script.path("web"), json!({"spec": {"containers": [{"name": "main", "image": image}]}}))
-    };
-    deny(script, pod(script, "images.example/web:latest"), "denied by registry rule");
-    deny(script, pod(script, "other.example/web:1"), "allowed rule");
-    let mut elsewhere = pod(script, "images.example/web:1");
-    elsewhere["spec"]["nodeSelector"] = json!({"kubernetes.io/os": "windows"});
-    deny(script, elsewhere, "selector");
-    let mut fast = claim(&script.path("data"));
-    fast["spec"]["storageClassName"] = "fast".into();
-    deny(script, fast, "fast");
-    script.apply_as_member(pod(script, "images.example/web:1"));
-    script.expect(&script.id("Pod", "web"), json!({"spec": {"nodeSelector": {"kubernetes.io/os": "linux"}}}));
-}
-
-/// A host belongs to one Ingress of the tenant until that is deleted, and a rule denies a type of Service.
-fn network_rules(script: &mut Script) {
-    script.apply(script.tenant(json!({
-        "ingressOptions": {"hostnameCollisionScope": "Tenant"},
-        "rules": [{"enforce": {"services": {"types": ["NodePort"]}}}],
-    })));
-    let ingress = |path: String, host| {
-        let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
-        let rule = json!({"host": host, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}});
-        object("Ingress", &path, json!({"spec": {"rules": [rule]}}))
-    };
-    let [first, second] = [script.path("shop"), script.second_path("copy")].map(|path| ingress(path, "shop.example"));
-    deny(
-        script,
-        object("Service", &script.path("web"), json!({"spec": {"type": "NodePort", "ports": [{"port": 80}]}})),
-        "NodePort",
-    );
-    deny(script, ingress(script.path("all"), "*.example"), "Wildcard denied");
-    script.apply_as_member(first.clone());
-    deny(script, second.clone(), "already used");
-    script.act(User::Member, Operation::Delete(Id::of(&first)));
-    script.recover();
-    script.apply_as_member(second);
 }
 
 /// Managed metadata reaches existing objects, and goes with its rule or with the namespace's membership.
@@ -221,52 +144,16 @@ fn labelled_owner(script: &mut Script) {
     script.expect_not(&bindings, grant);
 }
 
-/// A claim can name only a volume of its own tenant, and a released volume goes to no later claim.
-fn tenant_volumes(script: &mut Script) {
-    script.exclude_restore();
-    let volume = |script: &Script, name: &str, tenant| {
-        let spec = json!({
-            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"},
-            "storageClassName": "manual",
-        });
-        object(
-            "PersistentVolume",
-            &format!("{}-{name}", script.name),
-            json!({"metadata": {"labels": {TENANT: tenant}}, "spec": spec}),
-        )
-    };
-    let naming = |script: &Script, volume: &Value| {
-        let mut data = claim(&script.path("data"));
-        data["spec"]["storageClassName"] = "manual".into();
-        data["spec"]["volumeName"] = volume["metadata"]["name"].clone();
-        data
-    };
-    let [own, foreign] = [volume(script, "own", script.name), volume(script, "foreign", "other")];
-    let data = script.id(CLAIM, "data");
-    script.prepare([own.clone(), foreign.clone()]);
-    deny(script, naming(script, &foreign), "cross-tenant");
-    for phase in ["Bound", "Pending"] {
-        script.apply_as_member(naming(script, &own));
-        script.expect(&data, json!({"status": {"phase": phase}}));
-        script.delete(&data);
-        script.expect_existence(&data, false);
-    }
-}
-
-/// A rule for metadata sets defaults and denies values, but only in the namespaces that it selects.
-fn metadata_rules(script: &mut Script) {
-    let labels = json!({"team": {"default": "{{ .tenant.metadata.name }}"}, "tier": {"values": [{"exact": ["gold"]}]}});
-    let selector = json!({"matchLabels": {"kubernetes.io/metadata.name": script.name}});
-    let rule =
-        json!({"namespaceSelector": selector, "enforce": {"metadata": [{"kinds": ["ConfigMap"], "labels": labels}]}});
-    script.apply(script.tenant(json!({"rules": [rule]})));
-    let labelled = |path: String, tier| object("ConfigMap", &path, json!({"metadata": {"labels": {"tier": tier}}}));
-    deny(script, labelled(script.path("settings"), "gold"), "gold");
-    for (manifest, team) in [
-        (labelled(script.path("settings"), "silver"), Some(script.name)),
-        (labelled(script.second_path("settings"), "gold"), None),
-    ] {
-        script.apply_as_member(manifest.clone());
-        script.expect(&Id::of(&manifest), json!({"metadata": {"labels": {"team": team}}}));
-    }
+/// A namespace that leaves keeps its level of Pod Security, and loses its owners and its other labels.
+fn departed_namespace(script: &mut Script) {
+    const LEVEL: &str = "pod-security.kubernetes.io/enforce";
+    let id = Id::new("Namespace", &script.second_namespace());
+    let labels = json!({LEVEL: "baseline", "team": "solar"});
+    script.apply(script.tenant(json!({"namespaceOptions": {"additionalMetadataList": [{"labels": labels}]}})));
+    script.expect(&id, json!({"metadata": {"labels": labels}}));
+    script.stays(&id);
+    script.apply(namespace(&id.name, json!({})));
+    script.expect(&id, json!({"metadata": {"labels": {LEVEL: "baseline", "team": null}, "ownerReferences": null}}));
+    script.expect_existence(&Id::new("RoleBinding", &script.second_path(ANY)), false);
+    script.delete(&Id::new("Tenant", script.name));
 }

@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::{APPLICATION, deployment_of, failing_step, in_phase, shop, versioned};
 use super::script::{Script, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{annotated, component, custom_kind, failing, job, object};
+use crate::generate::manifests::{annotated, component, custom_kind, failing, job, object, workload};
 use crate::id::WAIT_FOR_HEALTH;
 use crate::scenario::{Choice, Operation, Point, Step, User};
 use serde_json::{Value, json};
@@ -17,6 +17,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("finished-jobs", finished_jobs),
     Episode::new("cancelled-job", cancelled_job),
     Episode::new("custom-health", custom_health),
+    Episode::new("grouped-steps", grouped_steps),
+    Episode::new("workload-health", workload_health),
+    Episode::new("restarted-job", restarted_job),
 ];
 
 /// Returns a version in which each of some components waits for an approval of its own, while a timer runs.
@@ -161,4 +164,55 @@ fn custom_health(script: &mut Script) {
     script.lift();
     script.patch(&tuning, report(json!({"type": kind, "status": "True"})));
     script.expect_version(&settings, "2");
+}
+
+/// A step group ends with all its steps, and a step waits for another Application.
+fn grouped_steps(script: &mut Script) {
+    let wait =
+        json!({"name": "base", "type": "depends-on-app", "properties": {"name": "base", "namespace": script.name}});
+    let group = json!({"name": "group", "type": "step-group", "subSteps": [wait, deployment_of("inside")]});
+    let components = ["inside", "after"].map(|name| versioned(name, "1"));
+    let after = script.id("ConfigMap", "after");
+    script.stays_missing(&after);
+    script
+        .apply(shop(script, json!({"components": components, "workflow": {"steps": [group, deployment_of("after")]}})));
+    script.expect_version(&script.id("ConfigMap", "inside"), "1");
+    script.lift();
+    script.apply(object(APPLICATION, &script.path("base"), json!({"spec": {"components": [versioned("base", "1")]}})));
+    script.expect_version(&after, "1");
+}
+
+/// A dependent component waits for a workload of each kind, unless that is exempt.
+fn workload_health(script: &mut Script) {
+    script.exclude_restore();
+    let kind = script.dice.pick(&["Deployment", "StatefulSet", "DaemonSet"]);
+    let version = |script: &Script, version, is_exempt: bool| {
+        let mut web = annotated(workload(kind, "web", &format!("web:{version}")), WAIT_FOR_HEALTH, "true");
+        web["spec"].as_object_mut().and_then(|spec| spec.remove("replicas"));
+        if version != "1" {
+            web["spec"]["template"]["metadata"]["annotations"] = json!({"simulated.stanchion.dev/unready": "true"});
+        }
+        let web = annotated(web, "app.oam.dev/disable-health-check", &is_exempt.to_string());
+        let mut settings = versioned("settings", version);
+        settings["dependsOn"] = json!(["web"]);
+        shop(script, json!({"components": [component("web", vec![web]), settings]}))
+    };
+    for (number, is_exempt, expected) in [("1", false, "1"), ("2", false, "1"), ("3", true, "3")] {
+        script.apply(version(script, number, is_exempt));
+        script.expect_version(&script.id("ConfigMap", "settings"), expected);
+    }
+}
+
+/// A Job that has finished and was deleted runs again after a restart, and not before.
+fn restarted_job(script: &mut Script) {
+    script.exclude_restore();
+    let mut migration = job("migration", 2);
+    migration["spec"].as_object_mut().and_then(|spec| spec.remove("ttlSecondsAfterFinished"));
+    let id = script.id("Job", "migration");
+    script.apply(shop(script, json!({"components": [component("migration", vec![migration])]})));
+    script.expect(&id, json!({"status": {"succeeded": 1}}));
+    script.delete(&id);
+    script.expect_existence(&id, false);
+    script.act(User::Admin, Operation::Restart(script.id(APPLICATION, "shop")));
+    script.expect(&id, json!({"status": {"succeeded": 1}}));
 }

@@ -1,0 +1,226 @@
+//! The rules of docs/tenant-reference.md that admission enforces.
+
+use super::Episode;
+use super::parent::shop;
+use super::script::Script;
+use crate::generate::manifests::{claim, claim_of, config_map, namespace, object, pod, tenant_namespace, volume};
+use crate::id::{ANY, CLAIM, Id, TENANT};
+use crate::scenario::{Operation, User};
+use serde_json::{Value, json};
+
+pub const EPISODES: &[Episode] = &[
+    Episode::in_tenant("new-namespaces", new_namespaces),
+    Episode::in_tenant("workload-rules", workload_rules),
+    Episode::in_tenant("network-rules", network_rules),
+    Episode::in_tenant("tenant-volumes", tenant_volumes),
+    Episode::in_tenant("metadata-rules", metadata_rules),
+    Episode::in_tenant("namespace-labels", namespace_labels),
+    Episode::in_tenant("scheduling-rules", scheduling_rules),
+    Episode::in_tenant("deprecated-rules", deprecated_rules),
+    Episode::in_tenant("cordoned-tenant", cordoned_tenant),
+    Episode::in_tenant("empty-metadata", empty_metadata),
+];
+
+fn deny(script: &mut Script, manifest: Value, words: &str) {
+    script.recover();
+    script.rejects(User::Member, Operation::Apply(manifest), words);
+}
+
+/// An owner creates namespaces only with the prefix, within the quota, and while the Tenant is not cordoned.
+fn new_namespaces(script: &mut Script) {
+    let [third, fourth] = ["c", "d"].map(|suffix| tenant_namespace(&format!("{}-{suffix}", script.name), script.name));
+    script.apply(script.tenant(json!({"cordoned": true})));
+    deny(script, third.clone(), "cordoned");
+    script.apply(script.tenant(json!({"forceTenantPrefix": true, "namespaceOptions": {"quota": 3}})));
+    deny(script, tenant_namespace("unprefixed", script.name), "must start with");
+    script.apply_as_member(third.clone());
+    deny(script, fourth.clone(), "quota");
+    script.act(User::Member, Operation::Delete(Id::of(&third)));
+    script.expect_existence(&Id::of(&third), false);
+    script.apply_as_member(fourth.clone());
+    script.expect(
+        &Id::new("RoleBinding", &format!("{}/{ANY}", Id::of(&fourth).name)),
+        json!({"subjects": [{"name": "alice"}]}),
+    );
+}
+
+/// The last matching rule decides about an image, and Pods and claims get only the tenant's nodes and classes.
+fn workload_rules(script: &mut Script) {
+    script.exclude_restore();
+    let registries =
+        |action, pattern| json!({"enforce": {"action": action, "workloads": {"registries": [{"exp": pattern}]}}});
+    script.apply(script.tenant(json!({
+        "rules": [registries("allow", "^images.example/"), registries("deny", ":latest$")],
+        "nodeSelector": {"kubernetes.io/os": "linux"},
+        "storageClasses": {"allowed": ["standard"]},
+    })));
+    deny(script, pod(&script.path("web"), "images.example/web:latest"), "denied by registry rule");
+    deny(script, pod(&script.path("web"), "other.example/web:1"), "allowed rule");
+    let mut elsewhere = pod(&script.path("web"), "images.example/web:1");
+    elsewhere["spec"]["nodeSelector"] = json!({"kubernetes.io/os": "windows"});
+    deny(script, elsewhere, "selector");
+    let mut fast = claim(&script.path("data"));
+    fast["spec"]["storageClassName"] = "fast".into();
+    deny(script, fast, "fast");
+    script.apply_as_member(pod(&script.path("web"), "images.example/web:1"));
+    script.expect(&script.id("Pod", "web"), json!({"spec": {"nodeSelector": {"kubernetes.io/os": "linux"}}}));
+}
+
+/// A host belongs to one Ingress of the tenant until that is deleted, and a rule denies a type of Service.
+fn network_rules(script: &mut Script) {
+    script.apply(script.tenant(json!({
+        "ingressOptions": {"hostnameCollisionScope": "Tenant"},
+        "rules": [{"enforce": {"services": {"types": ["NodePort"]}}}],
+    })));
+    let ingress = |path: String, host| {
+        let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
+        let rule = json!({"host": host, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}});
+        object("Ingress", &path, json!({"spec": {"rules": [rule]}}))
+    };
+    let [first, second] = [script.path("shop"), script.second_path("copy")].map(|path| ingress(path, "shop.example"));
+    deny(
+        script,
+        object("Service", &script.path("web"), json!({"spec": {"type": "NodePort", "ports": [{"port": 80}]}})),
+        "NodePort",
+    );
+    deny(script, ingress(script.path("all"), "*.example"), "Wildcard denied");
+    script.apply_as_member(first.clone());
+    deny(script, second.clone(), "already used");
+    script.act(User::Member, Operation::Delete(Id::of(&first)));
+    script.recover();
+    script.apply_as_member(second);
+}
+
+/// A claim can name only a volume of its own tenant, and a released volume goes to no later claim.
+fn tenant_volumes(script: &mut Script) {
+    script.exclude_restore();
+    let [own, foreign] = [script.name, "other"].map(|tenant| {
+        let mut disk = volume(&format!("{}-of-{tenant}", script.name));
+        disk["metadata"]["labels"][TENANT] = tenant.into();
+        disk
+    });
+    let data = script.id(CLAIM, "data");
+    script.prepare([own.clone(), foreign.clone()]);
+    deny(script, claim_of(&script.path("data"), &foreign), "cross-tenant");
+    for phase in ["Bound", "Pending"] {
+        script.apply_as_member(claim_of(&script.path("data"), &own));
+        script.expect(&data, json!({"status": {"phase": phase}}));
+        script.delete(&data);
+        script.expect_existence(&data, false);
+    }
+}
+
+/// A rule for metadata sets defaults and denies values, but only in the namespaces that it selects.
+fn metadata_rules(script: &mut Script) {
+    let labels = json!({"team": {"default": "{{ .tenant.metadata.name }}"}, "tier": {"values": [{"exact": ["gold"]}]}});
+    let selector = json!({"matchLabels": {"kubernetes.io/metadata.name": script.name}});
+    let rule =
+        json!({"namespaceSelector": selector, "enforce": {"metadata": [{"kinds": ["ConfigMap"], "labels": labels}]}});
+    script.apply(script.tenant(json!({"rules": [rule]})));
+    let labelled = |path: String, tier| object("ConfigMap", &path, json!({"metadata": {"labels": {"tier": tier}}}));
+    deny(script, labelled(script.path("settings"), "gold"), "gold");
+    for (manifest, team) in [
+        (labelled(script.path("settings"), "silver"), Some(script.name)),
+        (labelled(script.second_path("settings"), "gold"), None),
+    ] {
+        script.apply_as_member(manifest.clone());
+        script.expect(&Id::of(&manifest), json!({"metadata": {"labels": {"team": team}}}));
+    }
+}
+
+/// A new namespace joins the tenant of its prefix, and its owner sets only the labels that the Tenant allows.
+fn namespace_labels(script: &mut Script) {
+    script.apply(script.tenant(json!({"namespaceOptions": {"forbiddenLabels": {"denied": ["billing"]}}})));
+    let name = format!("{}-c", script.name);
+    let id = Id::new("Namespace", &name);
+    deny(script, namespace(&name, json!({"billing": "free"})), "billing");
+    script.apply_as_member(namespace(&name, json!({})));
+    script.expect(
+        &id,
+        json!({"metadata": {"labels": {TENANT: script.name}, "ownerReferences": [{"name": script.name}]}}),
+    );
+    script.rejects(
+        User::Member,
+        Operation::Tamper(id.clone(), json!({"metadata": {"labels": {"billing": "free"}}})),
+        "billing",
+    );
+    script.rejects(User::Neighbour, Operation::Tamper(id, json!({"metadata": {"labels": {"note": "1"}}})), "");
+    script.rejects(
+        User::Member,
+        Operation::Tamper(Id::new("Namespace", "default"), json!({"metadata": {"labels": {TENANT: script.name}}})),
+        "",
+    );
+}
+
+/// Rules for workloads deny a class or a scheduler, and one with an audience spares other users.
+fn scheduling_rules(script: &mut Script) {
+    let audience = json!([{"kind": "User", "name": User::Member.name()}]);
+    script.apply(script.tenant(json!({"rules": [
+        {"enforce": {"workloads": {"schedulers": [{"exact": ["custom"]}]}}},
+        {"audience": audience, "enforce": {"workloads": {"qosClasses": ["BestEffort"]}}},
+    ]})));
+    let plain = pod(&script.path("plain"), "web:1");
+    let mut sized = pod(&script.path("sized"), "web:1");
+    sized["spec"]["containers"][0]["resources"] = json!({"requests": {"cpu": "10m"}});
+    let mut scheduled = sized.clone();
+    scheduled["spec"]["schedulerName"] = "custom".into();
+    deny(script, plain.clone(), "BestEffort");
+    deny(script, scheduled, "custom");
+    script.apply_as_member(sized);
+    script.apply(plain);
+}
+
+/// The deprecated fields of a Tenant are enforced too.
+fn deprecated_rules(script: &mut Script) {
+    script.apply(script.tenant(json!({
+        "containerRegistries": {"allowed": ["images.example"]},
+        "imagePullPolicies": ["Always"],
+        "serviceOptions": {"allowedServices": {"loadBalancer": false}, "externalIPs": {"allowed": ["192.0.2.0/28"]}},
+        "ingressOptions": {"allowedHostnames": {"allowed": ["shop.example"]}},
+    })));
+    let service = |script: &Script, key: &str, value: Value| {
+        object("Service", &script.path("web"), json!({"spec": {"ports": [{"port": 80}], key: value}}))
+    };
+    deny(script, pod(&script.path("web"), "other.example/web:latest"), "other.example");
+    deny(script, pod(&script.path("web"), "images.example/web:1"), "IfNotPresent");
+    deny(script, service(script, "type", json!("LoadBalancer")), "LoadBalancer");
+    deny(script, service(script, "externalIPs", json!(["192.0.2.99"])), "192.0.2");
+    deny(
+        script,
+        object("Ingress", &script.path("web"), json!({"spec": {"rules": [{"host": "other.example"}]}})),
+        "other.example",
+    );
+    script.apply_as_member(pod(&script.path("web"), "images.example/web:latest"));
+    script.apply_as_member(service(script, "externalIPs", json!(["192.0.2.1"])));
+}
+
+/// A cordon stops every write of an owner until it ends, and none of an administrator.
+fn cordoned_tenant(script: &mut Script) {
+    let settings = config_map(&script.path("settings"), json!({}));
+    let id = Id::of(&settings);
+    script.apply_as_member(settings);
+    script.apply(script.tenant(json!({"cordoned": true})));
+    deny(script, config_map(&script.second_path("settings"), json!({})), "cordoned");
+    let edit = Operation::Tamper(id.clone(), json!({"data": {"version": "2"}}));
+    for operation in [edit.clone(), Operation::Delete(id.clone()), Operation::Delete(Id::new("Namespace", script.name))]
+    {
+        script.rejects(User::Member, operation, "cordoned");
+    }
+    script.act(User::Admin, edit);
+    script.apply(script.tenant(json!({})));
+    script.recover();
+    script.act(User::Member, Operation::Delete(id));
+}
+
+/// Admission accepts a custom resource with empty metadata, as the template of a chart can render it.
+fn empty_metadata(script: &mut Script) {
+    for (user, namespace) in [(User::Member, script.name), (User::Admin, "default")] {
+        let mut manifest = shop(script, json!({"components": []}));
+        for value in [json!({"team": "solar"}), json!({}), Value::Null] {
+            manifest["metadata"] =
+                json!({"name": script.name, "namespace": namespace, "labels": value, "annotations": value});
+            script.act(user, Operation::Apply(manifest.clone()));
+        }
+        script.expect(&Id::of(&manifest), json!({"metadata": {"labels": {"team": null}}}));
+    }
+}
