@@ -38,6 +38,8 @@ pub(crate) struct Secrets {
     keys: HashSet<String>,
     /// The names of the variables within values. Such a name can be a part of a password.
     variables: HashSet<String>,
+    /// The directories of the files and the keys of the objects. A report has them in the paths of files and fields.
+    path_steps: HashSet<String>,
     /// The runs of all values.
     runs: OnceLock<HashSet<Run>>,
 }
@@ -50,10 +52,11 @@ impl Secrets {
     pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>, others: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut values = HashSet::new();
         let mut keys = HashSet::new();
+        let manifests = Vec::from_iter(manifests);
         // A Secret can be at any depth of an object. The schema in a CRD only describes one.
         let skips = |_: &str, part: &Value| !matches!(part, Value::Object(_) | Value::Array(_)) || is_crd(part);
-        let parts = manifests.flat_map(|it| nodes(&it.value, skips).map(move |(_, part)| (part, it)));
-        let deployed = parts.filter(|(part, _)| is_secret(part)).map(|(secret, manifest)| (secret, Some(manifest)));
+        let parts = || manifests.iter().flat_map(|it| nodes(&it.value, skips).map(move |(_, part)| (part, *it)));
+        let deployed = parts().filter(|(part, _)| is_secret(part)).map(|(secret, manifest)| (secret, Some(manifest)));
         for (secret, manifest) in deployed.chain(others.into_iter().map(|secret| (secret, None))) {
             let origin = manifest.map(|it| &it.origin);
             let mut own = Vec::new();
@@ -95,7 +98,15 @@ impl Secrets {
         let encoded = Vec::from_iter(values.iter().flat_map(|value| encodings(value)));
         let escaped = Vec::from_iter(values.iter().map(|value| escape(value)));
         values.extend(encoded.into_iter().chain(escaped));
-        Secrets { values, words, keys, variables, runs: OnceLock::new() }
+        let mut steps = HashSet::new();
+        if !values.is_empty() {
+            // A comma in a flow mapping turns the rest of a value into a key, which then has no value.
+            let fields = parts().flat_map(|(part, _)| entries(part, &[])).filter(|(_, value)| !value.is_null());
+            steps.extend(fields.map(|(key, _)| key));
+            steps.extend(manifests.iter().flat_map(|manifest| manifest.file().rsplit('/').skip(1)));
+        }
+        let path_steps = steps.into_iter().map(str::to_owned).collect();
+        Secrets { values, words, keys, variables, path_steps, runs: OnceLock::new() }
     }
 
     /// Masks the values in a report, as the last step before it is written.
@@ -116,9 +127,25 @@ impl Secrets {
             finding.message = finding.message.replace(&finding.field, &field);
             finding.field = field;
             // Outside its quotations, a message has ordinary words that a Secret can contain too.
-            finding.message = self.mask(&finding.message, &quoted_bytes(&finding.message, b'"'));
-            finding.excerpt = self.mask(&finding.excerpt, &vec![true; finding.excerpt.len()]);
+            let steps = if is_secret { Vec::new() } else { self.known_steps(&finding.message) };
+            finding.message = self.mask(&finding.message, &quoted_bytes(&finding.message, b'"'), &steps);
+            finding.excerpt = self.mask(&finding.excerpt, &vec![true; finding.excerpt.len()], &[]);
         }
+    }
+
+    /// Returns the positions of the known keys and directories in the path of an unknown field or of a source. Any
+    /// other quotation may be a value.
+    fn known_steps(&self, message: &str) -> Vec<Range<usize>> {
+        let mut found = Vec::new();
+        for (introduction, separators) in [("unknown field \"", &['.', '[', ']'][..]), ("the path \"", &['/'])] {
+            let Some((before, rest)) = message.split_once(introduction) else { continue };
+            let mut start = before.len() + introduction.len();
+            for step in rest.split('"').next().unwrap_or_default().split(separators) {
+                found.extend(self.path_steps.contains(step).then_some(start..start + step.len()));
+                start += step.len() + 1;
+            }
+        }
+        found
     }
 
     /// Masks the keys that may be values, in the path of a Secret's field or in a message about it.
@@ -153,7 +180,7 @@ impl Secrets {
     fn mask_path(&self, path: &str, is_of_secret: bool) -> String {
         let section = ["data", "binaryData"].into_iter().find(|it| path.starts_with(it) && !is_of_secret);
         let is_key = Vec::from_iter((0..path.len()).map(|at| section.is_some_and(|section| at > section.len())));
-        self.mask(path, &is_key)
+        self.mask(path, &is_key, &[])
     }
 
     fn mask_variables(&self, message: &str) -> String {
@@ -172,8 +199,8 @@ impl Secrets {
         fold(run).is_some_and(|run| all.contains(&run))
     }
 
-    /// Masks whole values anywhere in a text, and their runs in the bytes that are quoted.
-    fn mask(&self, text: &str, is_quoted: &[bool]) -> String {
+    /// Masks whole values anywhere in a text, and their runs in the bytes that are quoted, except within a `public` word.
+    fn mask(&self, text: &str, is_quoted: &[bool], public: &[Range<usize>]) -> String {
         let mut is_secret = vec![false; text.len()];
         for (start, value) in self.values.iter().flat_map(|value| text.match_indices(value.as_str())) {
             is_secret[start..start + value.len()].fill(true);
@@ -186,8 +213,10 @@ impl Secrets {
             }
         }
         for (start, run) in text.as_bytes().windows(MIN_VALUE_LENGTH).enumerate() {
-            if !is_quoted[start..start + run.len()].contains(&false) && self.has_run(run) {
-                is_secret[start..start + run.len()].fill(true);
+            let end = start + run.len();
+            let is_public = public.iter().any(|word| word.start <= start && end <= word.end);
+            if !is_public && !is_quoted[start..end].contains(&false) && self.has_run(run) {
+                is_secret[start..end].fill(true);
             }
         }
         let mut masked = String::new();
@@ -241,7 +270,7 @@ fn url_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
 
 /// Masks the scalars of `values` in a message, as if a Secret had them.
 pub(crate) fn mask_values(message: &str, values: Value) -> String {
-    Secrets::of(std::iter::empty(), [&secret_of(values)]).mask(message, &quoted_bytes(message, b'"'))
+    Secrets::of(std::iter::empty(), [&secret_of(values)]).mask(message, &quoted_bytes(message, b'"'), &[])
 }
 
 /// Masks some values in the name of an object. A template may have changed their case.
@@ -437,6 +466,26 @@ mod tests {
         assert_eq!(findings[0].message, r#"Invalid value: "é:(masked)@db""#);
         assert_eq!(findings[1].message, r#"data[(masked)]: Invalid value: "(masked)""#);
         assert_eq!(findings[1].field, "data[(masked)]");
+    }
+
+    #[test]
+    fn an_overlap_with_a_known_key_or_directory_stays_readable_in_a_path() {
+        let text = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {a: a liveness of clusters,
+            b: 'ab,hunter2xyz', c: swordfish}, livenesProbe: {}, swordfish: 1, hunter2xyz}";
+        let manifests = crate::input::file::output("cluster/s.yaml", text.as_bytes()).unwrap();
+        let secrets = Secrets::of(manifests.iter(), []);
+        for (message, hidden) in [
+            (r#"unknown field "spec.containers[0].livenesProbe""#, None),
+            (r#"the path "./cluster/shop" does not exist"#, None),
+            (r#"the path "./hunter2xyz/shop" does not exist"#, Some("hunter2xyz")),
+            (r#"unknown field "spec.hunter2xyz""#, Some("hunter2xyz")),
+            (r#"unknown field "spec.swordfish""#, Some("swordfish")),
+            (r#"Invalid value: "cluster""#, Some("cluster")),
+        ] {
+            let mut findings = [Finding::in_file(Severity::Error, "a.yaml", 1, message)];
+            secrets.redact(&mut findings, &mut []);
+            assert_eq!(findings[0].message, hidden.map_or(message.to_owned(), |text| message.replace(text, MASK)));
+        }
     }
 
     #[test]

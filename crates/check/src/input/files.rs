@@ -37,6 +37,8 @@ impl Selection {
 /// A file to read; `-` is standard input.
 pub(crate) struct File {
     pub path: PathBuf,
+    /// Whether the user has named it as a manifest.
+    pub is_named: bool,
     /// Whether the file may hold something other than manifests, such as Helm values.
     pub is_optional: bool,
     /// Whether it is a patch or a generator's input, which is not a complete object.
@@ -160,6 +162,7 @@ impl Walk<'_> {
     }
 
     fn file(&mut self, path: PathBuf, mut is_optional: bool) {
+        let is_named = !is_optional;
         let is_chart = name(&path) == "Chart.yaml";
         if is_chart || KUSTOMIZATIONS.contains(&name(&path)) {
             match std::fs::read(&path).ok().and_then(|text| yaml::parse(&text).ok()) {
@@ -174,7 +177,7 @@ impl Walk<'_> {
                 None => is_optional = false,
             }
         }
-        self.found.files.push(File { path, is_optional, is_fragment: false });
+        self.found.files.push(File { path, is_named, is_optional, is_fragment: false });
     }
 
     fn collect_fragments(&mut self, value: &Value, directory: &Path) {

@@ -1,13 +1,17 @@
 //! Decides whether a change breaks a reference, or adds one whose target it fails to deploy.
 
-use super::fields::{Reference, names_of_binding, references};
-use super::{Name, Objects, Resolution, may_create_in, name};
+use super::fields::{Reference, containers_of, names_of_binding, references};
+use super::{Name, Objects, Resolution, container_ports, may_create_in, name};
 use crate::input::Manifest;
+use crate::input::origin::Origin;
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
+use crate::repository::fields::{given, list, scalar, text};
 use crate::repository::shared_depth;
 use crate::review::is_accepted;
 use crate::settings::Settings;
+use crate::unknown::has_placeholder;
+use object::Value;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
@@ -102,13 +106,13 @@ impl<'a> History<'a> {
             old_user.is_none_or(|old| old_references.iter().all(|it| it.target(&old.manifest.value) != target));
         let [old_file, file] = self.leftovers.each_ref().map(|all| definition(all, target, user.manifest));
         // `flux::check_references` reports a source that nothing deploys.
-        let is_followed = !reference.is_setting() || matches!(kind, "ConfigMap" | "Secret");
+        let is_followed = !reference.is_setting || matches!(kind, "ConfigMap" | "Secret");
         if let Some(file) = file.filter(|_| is_followed && (is_added || old_file.is_none())) {
             return Some(format!(
                 "{kind} {name} is in {file}, but nothing deploys that file; list it in a kustomization"
             ));
         }
-        if reference.is_setting() {
+        if reference.is_setting {
             return None;
         }
         let mut new_references = references(&user.manifest.value, true);
@@ -118,10 +122,27 @@ impl<'a> History<'a> {
         let new_targets: BTreeSet<Name> = new_references.iter().map(|new| new.target(&user.manifest.value)).collect();
         // Positions in lists shift, so it replaces a reference only if more have gone than have resolving successors.
         let gone = old_targets.difference(&new_targets).filter(|old| before.by_name.contains_key(*old));
-        let gone = Vec::from_iter(gone.map(|[.., name]| *name));
+        let gone = Vec::from_iter(gone.map(|[_, namespace, old]| match *old == name {
+            true => format!("the one in the namespace {namespace}"),
+            false => (*old).to_owned(),
+        }));
         let successors = new_targets.difference(&old_targets).filter(|new| now.by_name.contains_key(*new));
         (!old_targets.contains(&target) && gone.len() > successors.count())
             .then(|| format!("nothing is known to create {kind} {name}, which replaces {}", gone.join(" or ")))
+    }
+
+    /// Returns the fields and the faults of the target ports and the images that matched only before the change.
+    pub fn mismatches(&self, position: usize, now: &Objects) -> Vec<(String, String)> {
+        let versions = self.change.previous(position).zip(self.new.entries.get(position));
+        let Some(((old, new), before)) = versions.zip(self.before.get(now.site)) else { return Vec::new() };
+        let mut found = match new.manifest.kind() {
+            "Service" => lost_target_ports(old.manifest, before, new.manifest, now),
+            _ => lost_images(old.manifest, new, now),
+        };
+        found.retain(|(field, _)| {
+            !new.manifest.may_lack_value(field) && !is_accepted(self.settings, new.manifest, now.site)
+        });
+        found
     }
 
     /// Returns whether an object may be among those that could not be built. Helm starts their names with the release's.
@@ -136,6 +157,77 @@ impl<'a> History<'a> {
         };
         self.new.deployers.iter().any(|deployer| deployer.site == *site && may_create(deployer))
     }
+}
+
+/// Finds the numeric target ports of a Service that its Pods no longer declare. Pods need not declare any port.
+fn lost_target_ports(old: &Manifest, before: &Objects, new: &Manifest, now: &Objects) -> Vec<(String, String)> {
+    let declared = |objects: &Objects, service: &Manifest| -> BTreeSet<String> {
+        let ports = objects.selected_by(service).flat_map(container_ports);
+        ports.flat_map(|port| [scalar(port, &["containerPort"]), scalar(port, &["name"])]).collect()
+    };
+    let target = |port: &Value| scalar(port, &[if port.get("targetPort").is_some() { "targetPort" } else { "port" }]);
+    let offered = declared(now, new);
+    let is_known = !offered.is_empty() && !offered.iter().any(|port| has_placeholder(port));
+    let mut found = Vec::new();
+    for (index, port) in list(&new.value, &["spec", "ports"]).iter().enumerate().filter(|_| is_known) {
+        let number = target(port);
+        let is_same = |old: &&Value| ["name", "port"].iter().any(|key| old.get(key) == port.get(key));
+        let mut previous = list(&old.value, &["spec", "ports"]).iter().filter(is_same);
+        if number.parse::<u16>().is_ok()
+            && !offered.contains(&number)
+            && previous.any(|port| declared(before, old).contains(&target(port)))
+        {
+            let fault = format!("after this change, the selected Pods do not declare the target port {number}");
+            found.push((format!("spec.ports[{index}].targetPort"), fault));
+        }
+    }
+    found
+}
+
+/// Finds the images that a kustomization no longer sets, because the change has left an entry of `images` without a match.
+fn lost_images(old: &Manifest, new: &Entry, now: &Objects) -> Vec<(String, String)> {
+    let old_entries = image_entries(old);
+    let new_entries = image_entries(new.manifest);
+    let has_result = |entry: &Value, container: &Value| {
+        let result = given(entry, &["newName"]).unwrap_or(text(entry, &["name"]));
+        repository(result) == repository(text(container, &["image"]))
+    };
+    let is_used = |entry: &Value| {
+        let built = now.by_name.values().flatten().filter(|other| other.deployer.name == new.deployer.name);
+        built.flat_map(|other| containers_of(&other.manifest.value)).any(|(_, it)| has_result(entry, it))
+    };
+    let old_containers = containers_of(&old.value);
+    let mut found = Vec::new();
+    for (field, container) in containers_of(&new.manifest.value) {
+        let Some((_, previous)) = old_containers.iter().find(|(_, it)| it.get("name") == container.get("name")) else {
+            continue;
+        };
+        let was_set = old_entries.iter().any(|entry| has_result(entry, previous));
+        let is_set = new_entries.iter().any(|entry| has_result(entry, container));
+        if !was_set || is_set || previous.get("image") == container.get("image") {
+            continue;
+        }
+        let is_affected = |entry: &Value| !old_entries.contains(&entry) || has_result(entry, previous);
+        if let Some(entry) = new_entries.iter().find(|entry| is_affected(entry) && !is_used(entry)) {
+            let [name, image] = [text(entry, &["name"]), text(container, &["image"])];
+            let fault = format!("the entry {name:?} of images matches nothing, so {image:?} is deployed as written");
+            found.push((format!("{field}.image"), fault));
+        }
+    }
+    found
+}
+
+/// Returns the entries of `images` in the kustomizations that have built an object, except those with variables.
+fn image_entries(manifest: &Manifest) -> Vec<&Value> {
+    let Origin::Kustomize { layers, .. } = &manifest.origin else { return Vec::new() };
+    let all = layers.settings.iter().flat_map(|kustomization| list(&kustomization.value, &["images"]));
+    all.filter(|entry| !text(entry, &["newName"]).contains('$')).collect()
+}
+
+/// Returns an image without its tag and its digest.
+fn repository(image: &str) -> &str {
+    let tagged = image.split('@').next().unwrap_or(image);
+    tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(tagged, |(name, _)| name)
 }
 
 /// Returns the file among `leftovers` that defines a target and is closest to its user. A kustomization may set the

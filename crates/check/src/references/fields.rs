@@ -17,18 +17,15 @@ pub(super) struct Reference<'a> {
     pub kind: &'a str,
     pub name: &'a str,
     pub part: Option<String>,
-    /// The target's namespace, if the user is a deployer or a source. Other objects refer only within their own.
+    /// Whether it is a setting of Flux or Argo CD. Their builds report a target that no file defines.
+    pub is_setting: bool,
+    /// The target's namespace, if it can differ from the user's.
     namespace: Option<&'a str>,
 }
 
 impl<'a> Reference<'a> {
     fn new(field: String, kind: &'a str, name: &'a str, part: Option<String>) -> Self {
-        Reference { field, kind, name, part, namespace: None }
-    }
-
-    /// Returns whether it is a setting of Flux or Argo CD. Their builds report a target that no file defines.
-    pub fn is_setting(&self) -> bool {
-        self.namespace.is_some()
+        Reference { field, kind, name, part, is_setting: false, namespace: None }
     }
 
     /// Returns the object that it names in `user`.
@@ -59,6 +56,7 @@ pub(super) fn references(object: &Value, reviews: bool) -> Vec<Reference<'_>> {
     }
     if reviews {
         found.extend(names(object));
+        found.extend(subjects(object));
         found.extend(sub_paths(object));
         found.extend(settings(object));
     }
@@ -115,6 +113,7 @@ fn settings(object: &Value) -> Vec<Reference<'_>> {
         needed.push(Input { field: path.join("."), target: [kind, namespace, name], is_optional: false });
     }
     let reference = |Input { field, target: [kind, namespace, name], .. }| Reference {
+        is_setting: true,
         namespace: Some(namespace),
         ..Reference::new(field, kind, name, None)
     };
@@ -123,9 +122,15 @@ fn settings(object: &Value) -> Vec<Reference<'_>> {
 
 /// Returns the names under which the deployers that act as its subjects refer to a binding.
 pub(super) fn names_of_binding(object: &Value) -> impl Iterator<Item = Name<'_>> {
-    let accounts = list(object, &["subjects"]).iter().filter(|subject| text(subject, &["kind"]) == "ServiceAccount");
-    accounts.map(|account| {
-        [BINDING, given(account, &["namespace"]).unwrap_or(object.namespace()), text(account, &["name"])]
+    subjects(object).map(|account| [BINDING, account.namespace.unwrap_or(object.namespace()), account.name])
+}
+
+/// Returns the references of a binding to ServiceAccounts.
+fn subjects(object: &Value) -> impl Iterator<Item = Reference<'_>> {
+    let all = items("", object, "subjects").into_iter();
+    all.filter(|(_, subject)| text(subject, &["kind"]) == "ServiceAccount").map(|(field, account)| Reference {
+        namespace: given(account, &["namespace"]),
+        ..Reference::new(field, "ServiceAccount", text(account, &["name"]), None)
     })
 }
 
@@ -142,6 +147,11 @@ fn items<'a>(prefix: &str, parent: &'a Value, key: &str) -> Vec<(String, &'a Val
 
 fn containers<'a>(field: &str, pod: &'a Value) -> Vec<(String, &'a Value)> {
     ["initContainers", "containers"].map(|key| items(&format!("{field}."), pod, key)).concat()
+}
+
+/// Returns the containers of a Pod or a workload with their fields.
+pub(super) fn containers_of(object: &Value) -> Vec<(String, &Value)> {
+    pod_spec(object).map(|(field, pod)| containers(&field, pod)).unwrap_or_default()
 }
 
 /// Returns the references to ServiceAccounts, pull Secrets, roles and classes.
@@ -207,9 +217,8 @@ fn sub_paths(object: &Value) -> Vec<Reference<'_>> {
 
 /// Returns the field and the port of each probe that names a port which its container lacks.
 pub(super) fn undeclared_probe_ports(object: &Value) -> Vec<(String, &str)> {
-    let Some((field, pod)) = pod_spec(object) else { return Vec::new() };
     let mut found = Vec::new();
-    for (field, container) in containers(&field, pod) {
+    for (field, container) in containers_of(object) {
         let declared = Vec::from_iter(list(container, &["ports"]).iter().map(|port| text(port, &["name"])));
         // The kubelet reads a string of digits as a number.
         let is_undeclared = |port: &&str| {

@@ -19,7 +19,7 @@ use crate::repository::is_filled_by_controller;
 use crate::settings::Settings;
 use crate::unknown::has_placeholder;
 use change::History;
-use fields::{Reference, references, undeclared_probe_ports};
+use fields::{Reference, containers_of, references, undeclared_probe_ports};
 use object::internal::spelling::{distance, nearest};
 use object::{Map, Value};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -54,7 +54,7 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                 let fault = match objects.resolve(entry, reference) {
                     Resolution::Found | Resolution::Unknown => continue,
                     Resolution::NoObject if reference.is_indirect() => continue,
-                    Resolution::NoObject if reference.is_setting() => None,
+                    Resolution::NoObject if reference.is_setting => None,
                     Resolution::NoObject => objects.absence(reference.target(&entry.manifest.value), revision),
                     Resolution::NoPart(offered) => missing_part(reference, &offered),
                 };
@@ -74,6 +74,9 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                 let ports = undeclared_probe_ports(&entry.manifest.value).into_iter();
                 for (field, port) in ports.filter(|(field, _)| !entry.manifest.may_lack_value(field)) {
                     warn(&field, format!("the container has no port named {port}"), Cause::BrokenReference);
+                }
+                for (field, fault) in history.iter().flat_map(|history| history.mismatches(*position, &objects)) {
+                    warn(&field, fault, Cause::BrokenReference);
                 }
             }
         }
@@ -138,7 +141,9 @@ impl<'a> Objects<'a> {
     fn resolve(&self, user: &Entry, reference: &Reference) -> Resolution {
         let Reference { field, name, part, .. } = reference;
         let target = reference.target(&user.manifest.value);
-        if name.is_empty() || has_placeholder(name) || user.manifest.may_lack_value(field) || is_built_in(target) {
+        let has_unknown_namespace = target[1] != user.manifest.value.namespace() && has_placeholder(target[1]);
+        let is_unknown = name.is_empty() || has_placeholder(name) || has_unknown_namespace && !reference.is_setting;
+        if is_unknown || user.manifest.may_lack_value(field) || is_built_in(target) {
             return Resolution::Unknown;
         }
         let Some(copies) = self.by_name.get(&target) else { return Resolution::NoObject };
@@ -184,33 +189,32 @@ impl<'a> Objects<'a> {
         let mut names = prefixes
             .flat_map(|it| ["Deployment", "StatefulSet", "DaemonSet", "Rollout"].map(|kind| [kind, namespace, it]));
         let workload = names.find_map(|name| self.by_name.get(&name)?.first())?.manifest;
-        let is_selected = |workload: &Manifest| {
-            pod_labels(workload)
-                .is_some_and(|labels| selector.iter().all(|(key, value)| labels.get(key) == Some(value)))
-        };
-        let neighbours = || self.by_name.iter().filter(|(name, _)| name[1] == namespace).flat_map(|(_, all)| all);
         let (kind, name) = (workload.kind(), workload.name());
         if is_remote(service) {
             return None;
         }
-        if !is_selected(workload) {
+        if !selects(service, workload) {
             let labels = pod_labels(workload)?;
             let is_known = |value: &Value| value.as_str().is_some_and(|text| !has_placeholder(text));
             let is_comparable =
                 selector.iter().all(|(key, value)| is_known(value) && labels.get(key).is_some_and(is_known));
-            let is_fault = is_comparable && !neighbours().any(|entry| is_selected(entry.manifest));
+            let is_fault = is_comparable && self.selected_by(service).next().is_none();
             return is_fault
                 .then(|| ("spec.selector", format!("it matches no workload; {kind} {name} has other labels")));
         }
-        let declares = |workload: &Manifest, port: &str| {
-            let containers =
-                ["containers", "initContainers"].map(|key| list(&workload.value, &["spec", "template", "spec", key]));
-            containers.into_iter().flatten().flat_map(|it| list(it, &["ports"])).any(|it| text(it, &["name"]) == port)
-        };
+        let declares =
+            |workload: &Manifest, port: &str| container_ports(workload).any(|it| text(it, &["name"]) == port);
         let mut named = list(&service.value, &["spec", "ports"]).iter().filter_map(|port| given(port, &["targetPort"]));
         let port = named.find(|port| !has_placeholder(port) && !declares(workload, port))?;
-        let is_fault = !neighbours().any(|entry| is_selected(entry.manifest) && declares(entry.manifest, port));
+        let is_fault = !self.selected_by(service).any(|workload| declares(workload, port));
         is_fault.then(|| ("spec.ports", format!("{kind} {name} has no port named {port}")))
+    }
+
+    /// Returns the workloads whose Pods a Service selects.
+    fn selected_by(&self, service: &Manifest) -> impl Iterator<Item = &'a Manifest> {
+        let namespace = service.value.namespace();
+        let neighbours = self.by_name.iter().filter(move |(name, _)| name[1] == namespace).flat_map(|(_, all)| all);
+        neighbours.map(|entry| entry.manifest).filter(|workload| selects(service, workload))
     }
 
     /// Finds an earlier deployer that applies the same object with another specification.
@@ -268,6 +272,16 @@ fn scoped([kind, namespace, name]: Name<'_>) -> Name<'_> {
 
 fn pod_labels(workload: &Manifest) -> Option<&Map> {
     workload.value.at(&["spec", "template", "metadata", "labels"])?.as_object()
+}
+
+fn selects(service: &Manifest, workload: &Manifest) -> bool {
+    let selector = service.value.at(&["spec", "selector"]).and_then(Value::as_object);
+    let pair = selector.zip(pod_labels(workload));
+    pair.is_some_and(|(selector, labels)| selector.iter().all(|(key, value)| labels.get(key) == Some(value)))
+}
+
+fn container_ports(workload: &Manifest) -> impl Iterator<Item = &Value> {
+    containers_of(&workload.value).into_iter().flat_map(|(_, container)| list(container, &["ports"]))
 }
 
 /// Returns the object that a manifest is, or that its controller creates.

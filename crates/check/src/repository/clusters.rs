@@ -40,11 +40,15 @@ pub(super) fn covered(roots: &[Root], nodes: &[Node]) -> Vec<PathBuf> {
     nodes.iter().filter(|node| roots.contains(&node.root)).flat_map(|node| &node.build.covered).cloned().collect()
 }
 
-/// Returns the name of a cluster after the directory of its root. Flux's bootstrap adds a subdirectory.
+/// Returns the name of a cluster after the directory of its root.
 pub(super) fn directory_name(context: &Context<'_>, file: &Path) -> String {
-    let mut directories = file.ancestors().skip(1).skip_while(|directory| files::name(directory) == flux::OWN_SOURCE);
-    let name = directories.next().map(|directory| context.names.of(directory)).unwrap_or_default();
+    let name = cluster_directory(file).map(|directory| context.names.of(directory)).unwrap_or_default();
     name.strip_prefix("./").unwrap_or(&name).to_owned()
+}
+
+/// Returns the directory of a root, without the subdirectory that Flux's bootstrap adds.
+fn cluster_directory(file: &Path) -> Option<&Path> {
+    file.ancestors().skip(1).find(|directory| files::name(directory) != flux::OWN_SOURCE)
 }
 
 /// Combines the builds of the roots' trees, gives each object its deployers, and lowers the errors that lack a proof.
@@ -222,7 +226,7 @@ impl<'a> Trees<'a> {
     }
 
     /// Returns the roots that start clusters. Where deployers apply deployers, one that nothing applies is a leftover or
-    /// an example, unless it is such a parent or lies beside one.
+    /// an example, unless it is such a parent or lies beside one. A bootstrap of Flux takes precedence over these signs.
     fn entry_points(&self) -> Vec<&'a Root> {
         let applied_tools = |root: &Root| -> Vec<Tool> {
             let is_applied = |node: &&&Node| {
@@ -234,12 +238,44 @@ impl<'a> Trees<'a> {
         let nested: HashSet<Tool> = self.roots.iter().flat_map(applied_tools).collect();
         let parents = self.roots.iter().filter(|root| root.is_parent || !applied_tools(root).is_empty());
         let directories: HashSet<_> = parents.map(|root| root.file.parent()).collect();
+        let parked = self.outside_bootstraps();
+        let is_bootstrapped =
+            |root: &Root| self.roots.iter().any(|it| it.is_bootstrap && it.deployed.contains(&root.file));
         let is_entry_point = |root: &&Root| {
-            let Some(tool) = root.tool else { return false };
-            let lacks_parent = nested.contains(&tool) && !self.nodes[root.node].has_outside_parent;
-            root.is_named || directories.contains(&root.file.parent()) || !lacks_parent && !self.is_left_out(root)
+            let has_outside_parent = self.nodes[root.node].has_outside_parent;
+            match root.tool {
+                None => false,
+                Some(_) if root.is_named || is_bootstrapped(root) => true,
+                Some(Tool::Flux) if parked.contains(&root.node) && !has_outside_parent => false,
+                Some(_) if directories.contains(&root.file.parent()) => true,
+                Some(tool) => (has_outside_parent || !nested.contains(&tool)) && !self.is_left_out(root),
+            }
         };
         self.roots.iter().filter(is_entry_point).collect()
+    }
+
+    /// Returns the nodes of the roots that no bootstrap of Flux is written to apply, if the repository has one. A sibling
+    /// of its directory that repeats the name of one of its deployers is a cluster whose bootstrap is not committed.
+    fn outside_bootstraps(&self) -> HashSet<usize> {
+        let (mut reached, mut others): (Vec<&Root>, Vec<&Root>) = self.roots.iter().partition(|root| root.is_bootstrap);
+        if reached.iter().all(|root| root.deployed.is_empty()) {
+            return HashSet::new();
+        }
+        let deployers = |root: &'a Root| {
+            let parent = cluster_directory(&root.file).and_then(Path::parent);
+            self.below[&root.node].iter().map(move |node| (parent, &node.deployer.name))
+        };
+        let known: HashSet<_> = reached.iter().copied().flat_map(deployers).collect();
+        let siblings = others.iter().filter(|root| deployers(root).any(|deployer| known.contains(&deployer)));
+        let mut siblings: HashSet<_> = siblings.map(|root| cluster_directory(&root.file)).collect();
+        for bootstrap in &reached {
+            siblings.remove(&cluster_directory(&bootstrap.file));
+        }
+        reached.extend(others.extract_if(.., |root| siblings.contains(&cluster_directory(&root.file))));
+        while let Some(parent) = reached.pop() {
+            reached.extend(others.extract_if(.., |root| parent.deployed.contains(&root.file)));
+        }
+        others.iter().map(|root| root.node).collect()
     }
 
     /// Returns whether an Application of another root may deploy a root through a plugin.

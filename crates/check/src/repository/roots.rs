@@ -6,7 +6,7 @@ use super::deployments::Deployments;
 use super::helm::{self, Release};
 use super::paths::canonical;
 use super::sources::{Overlay, Source, Written, tool_of};
-use super::{Build, Built, Context, clusters, standalone};
+use super::{Build, Built, Context, clusters, flux, standalone};
 use crate::finding::Severity;
 use crate::input::files::Selection;
 use crate::inventory::{Deployer, Opaque, Site, Tool};
@@ -16,6 +16,7 @@ use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 /// A file, a kustomization or a chart from which objects are followed.
+#[derive(Default)]
 pub(super) struct Root {
     /// The position of its node.
     pub node: usize,
@@ -27,6 +28,10 @@ pub(super) struct Root {
     pub is_named: bool,
     /// Whether its deployers are written to apply files with deployers.
     pub is_parent: bool,
+    /// Whether it includes or deploys the Kustomization of Flux's bootstrap.
+    pub is_bootstrap: bool,
+    /// The files that its deployers are written to apply, even if a build fails.
+    pub deployed: HashSet<PathBuf>,
 }
 
 struct Candidate<'a> {
@@ -111,13 +116,7 @@ impl<'a> Search<'a> {
         for overlay in overlays {
             let Some(file) = super::plan::kustomization_file(&overlay.directory).map(canonical) else { continue };
             let tools = declaring.iter().filter(|(path, _)| overlay.plan.inputs.contains(*path)).map(|(_, tool)| *tool);
-            let root = Root {
-                node: 0,
-                file,
-                tool: tools.min_by_key(|tool| *tool != Tool::Flux),
-                is_named: false,
-                is_parent: false,
-            };
+            let root = Root { file, tool: tools.min_by_key(|tool| *tool != Tool::Flux), ..Root::default() };
             let deployer = Deployer::root(&context.names.of(&overlay.directory));
             candidates.push(Candidate { root, deployer, source: Source::Overlay(Box::new(overlay)) });
         }
@@ -144,7 +143,7 @@ impl<'a> Search<'a> {
     fn file_candidate(&self, file: &'a Written<'a>, tool: Option<Tool>) -> Candidate<'a> {
         let name =
             file.manifests().first().map_or_else(|| file.file.path.display().to_string(), |it| it.file().to_owned());
-        let root = Root { node: 0, file: file.path.clone(), tool, is_named: !file.file.is_optional, is_parent: false };
+        let root = Root { file: file.path.clone(), tool, is_named: file.file.is_named, ..Root::default() };
         let deployer = Deployer::of_directory(&name);
         let deployer = if tool.is_some() { Deployer { name, ..deployer } } else { deployer };
         Candidate { root, deployer, source: Source::Files(vec![file], String::new()) }
@@ -153,7 +152,7 @@ impl<'a> Search<'a> {
     fn chart_candidate(&self, mut release: Release, is_named: bool) -> Candidate<'a> {
         let chart = release.directory().cloned().unwrap_or_default();
         let tool = standalone::is_generator(&chart).then_some(Tool::Argo);
-        let root = Root { node: 0, file: chart.join("Chart.yaml"), tool, is_named, is_parent: false };
+        let root = Root { file: chart.join("Chart.yaml"), tool, is_named, ..Root::default() };
         let mut deployer = Deployer::root(&release.title(self.context));
         if self.context.sources.reviews {
             deployer.chart = release.metadata_of_chart(self.context);
@@ -183,6 +182,9 @@ impl<'a> Search<'a> {
             }
             for (mut candidate, reach) in take_outermost(&mut pending) {
                 candidate.root.is_parent = reach.deployed.iter().any(|path| declaring.contains_key(path));
+                let files = reach.included.union(&reach.deployed).filter_map(|path| declaring.get(path));
+                candidate.root.is_bootstrap = files.flat_map(|file| file.manifests()).any(flux::is_bootstrap);
+                candidate.root.deployed = reach.deployed;
                 self.start(candidate);
             }
             self.deployments.settle();

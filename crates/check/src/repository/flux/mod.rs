@@ -52,6 +52,11 @@ pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
     text(&manifest.value, &["spec", "sourceRef", "name"]) == OWN_SOURCE
 }
 
+/// Returns whether an object is the Kustomization with which Flux's bootstrap applies the directory of a cluster.
+pub(super) fn is_bootstrap(manifest: &Manifest) -> bool {
+    manifest.kind() == "Kustomization" && manifest.name() == OWN_SOURCE && uses_own_source(manifest)
+}
+
 /// Returns whether `flux bootstrap` creates a directory or a file, so that a repository may lack it until then.
 pub(super) fn is_bootstrap_output(path: &Path) -> bool {
     let is_generated = |name: &str| path.ends_with(Path::new(OWN_SOURCE).join(name));

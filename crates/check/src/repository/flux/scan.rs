@@ -42,7 +42,7 @@ impl Scan {
                 true => self.visit(context, &path, ignore),
                 false if !path.extension().is_some_and(|it| it == "yaml" || it == "yml") => {}
                 false if ignore.excludes(&path) => self.ignored.push(path),
-                false => self.classify(File { path, is_optional: true, is_fragment: false }),
+                false => self.classify(File { path, is_named: false, is_optional: true, is_fragment: false }),
             }
         }
     }

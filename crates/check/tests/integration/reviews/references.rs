@@ -153,3 +153,59 @@ fn a_target_must_be_listed_in_a_kustomization() {
         }
     }
 }
+
+#[test]
+fn a_subject_that_replaces_a_known_one_must_resolve() {
+    let binding = |subject: &str| {
+        format!(
+            "{{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {{name: a}},
+            roleRef: {{kind: ClusterRole, name: view}}, subjects: [{{kind: ServiceAccount, {subject}}}]}}"
+        )
+    };
+    let known = "name: robot, namespace: default";
+    for (old, new, message) in [
+        (known, "name: robot, namespace: defualt", Some("which replaces the one in the namespace default")),
+        (known, "name: runner, namespace: default", Some("ServiceAccount runner, which replaces robot")),
+        (known, "name: default, namespace: default", None),
+        ("name: external, namespace: a", "name: external, namespace: b", None),
+    ] {
+        expect_warning(&edit(APPLICATION, &[&binding(old), ACCOUNT], &[&binding(new), ACCOUNT]), message);
+    }
+}
+
+#[test]
+fn a_numeric_target_port_must_stay_declared() {
+    let objects = |(target, ports): (u16, &str)| {
+        let spec = format!("{{selector: {{a: b}}, ports: [{{port: 80, targetPort: {target}}}]}}");
+        format!("{{apiVersion: v1, kind: Service, metadata: {{name: shop}}, spec: {spec}}}\n---\n{}", web("", ports))
+    };
+    let first = "ports: [{containerPort: 8080}]";
+    let second = "ports: [{containerPort: 9090}]";
+    for (old, new, message) in [
+        ((8080, first), (9090, first), Some("do not declare the target port 9090")),
+        ((8080, first), (8080, second), Some("do not declare the target port 8080")),
+        ((8080, first), (9090, second), None),
+        ((8080, first), (8080, ""), None),
+        ((7070, first), (9090, first), None),
+    ] {
+        expect_warning(&edit(APPLICATION, &[&objects(old)], &[&objects(new)]), message);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_entry_of_images_must_keep_its_match() {
+    let user = web("", "");
+    let entry = "{name: web, newName: 'registry.example:5000/shop', newTag: v1}";
+    let old = format!("{{resources: [a.yaml], images: [{entry}, {{name: unused, newTag: v2}}]}}");
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &user), ("apps/kustomization.yaml", &old)];
+    let message = Some("of images matches nothing");
+    for (file, text, message) in [
+        ("apps/kustomization.yaml", old.replace("web", "wbe"), message),
+        ("apps/a.yaml", user.replace("image: web", "image: wbe"), message),
+        ("apps/kustomization.yaml", old.replace("shop", "store"), None),
+        ("apps/kustomization.yaml", old.replace(&format!("{entry}, "), ""), None),
+    ] {
+        expect_warning(&review(&files, &[(file, &text)]), message);
+    }
+}

@@ -61,6 +61,7 @@ fn what_no_root_deploys_is_at_most_a_warning() {
         ("skeleton/a.yaml", "apiVersion: v1\nkind: [\n".to_owned()),
         ("skeleton/a.yaml", flux("retired", "wbe", "")),
         ("skeleton/kustomization.yaml", "resources: [generated.yaml]".to_owned()),
+        ("skeleton/kustomization.yaml", "resources: [a.yaml".to_owned()),
     ] {
         repository.write(file, &content);
         let output = repository.reports(".", &[": warning: "]);
@@ -70,6 +71,34 @@ fn what_no_root_deploys_is_at_most_a_warning() {
     repository.write("extra/a.yaml", &config_map("A"));
     repository.reports("cluster apps web extra", &["extra/a.yaml:3: error"]);
     repository.reports("extra/a.yaml", &["extra/a.yaml:3: error"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_bootstrap_decides_which_flux_objects_are_deployed() {
+    let repository = Repository::new(&[
+        ("clusters/home/flux-system/gotk-sync.yaml", &flux("flux-system", "clusters/home", "")),
+        ("clusters/home/flux-system/kustomization.yaml", "resources: [gotk-sync.yaml]"),
+        ("clusters/home/shop.yaml", &flux("shop", "apps", "")),
+        ("apps/a.yaml", &config_map("a")),
+        ("parked/old.yaml", &flux("old", "old", "")),
+        ("old/child.yaml", &flux("child", "child", "")),
+        ("child/b.yaml", &config_map("B")),
+    ]);
+    let parked = "warning: ConfigMap B";
+    assert!(repository.reports(".", &[parked]).contains("to 1 cluster"));
+    repository.reports("parked old child", &["error: ConfigMap B"]);
+
+    // The bootstrap of another cluster may not be committed yet.
+    repository.write("clusters/new/shop.yaml", &flux("shop", "new", ""));
+    repository.write("new/web.yaml", &flux("web", "child", ""));
+    repository.reports(".", &["error: ConfigMap B"]);
+
+    // A bootstrap that cannot be built still shows which directory is deployed.
+    repository.write("clusters/home/flux-system/kustomization.yaml", "resources: [gotk-sync.yaml, gone.yaml]");
+    repository.write("clusters/home/kustomization.yaml", "resources: [shop.yaml]");
+    repository.write("apps/a.yaml", &config_map("A"));
+    repository.reports("--exclude new .", &["error: gone.yaml: no such file", parked, "error: ConfigMap A"]);
 }
 
 #[test]
