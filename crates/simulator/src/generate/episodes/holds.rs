@@ -117,7 +117,7 @@ fn used_tenant(script: &mut Script) {
     parent.expect_hold(script);
 }
 
-/// A rollback holds the data that the later version has adopted. With `--semantics 0.5`, it also holds what that has created.
+/// A rollback holds the data that the later version has adopted, and with `--semantics 0.5` what it has created.
 fn rolled_back_data(script: &mut Script) {
     let mut parent = Parent::new(script, APPLICATION, "parent");
     let data = claims(script, ["adopted", "created"]);

@@ -44,12 +44,12 @@ impl Script {
         }
     }
 
-    /// Notes that the promises depend on something that a backup lacks, such as a status or an object that is being deleted.
+    /// Notes that the promises depend on something that a backup lacks, such as a status or a terminating object.
     pub fn exclude_restore(&mut self) {
         self.is_restorable = false;
     }
 
-    /// Inserts a restore before one of the recoveries so far, unless that is excluded. Every promise must hold all the same.
+    /// Inserts a restore before one of the recoveries so far, unless that is excluded. The promises must still hold.
     pub fn insert_restore(&mut self) {
         if !self.is_restorable {
             return;
