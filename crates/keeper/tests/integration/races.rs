@@ -15,18 +15,23 @@ use keeper::{
 use object::Value;
 use parking_lot::Mutex;
 
-/// A cluster in which something happens right after one of the reads of an object.
+/// A cluster in which something happens right after one of the reads of an object, or right before a patch.
 struct Between<'a> {
     client: &'a Client,
     /// The actions after each of the next reads, in reverse order.
     then: Mutex<Vec<BoxFuture<'a, ()>>>,
+    before_patch: Mutex<Option<BoxFuture<'a, ()>>>,
 }
 
 impl<'a> Between<'a> {
     fn new(client: &'a Client, nth_read: usize, then: BoxFuture<'a, ()>) -> Self {
         let mut steps = vec![then];
         steps.resize_with(nth_read, || Box::pin(async {}));
-        Between { client, then: Mutex::new(steps) }
+        Between { client, then: Mutex::new(steps), before_patch: Mutex::default() }
+    }
+
+    fn before_first_patch(client: &'a Client, action: BoxFuture<'a, ()>) -> Self {
+        Between { client, then: Mutex::default(), before_patch: Mutex::new(Some(action)) }
     }
 }
 
@@ -55,7 +60,13 @@ impl Cluster for Between<'_> {
     }
 
     fn patch<'a>(&'a self, id: &'a Identity, patch: &'a Patch, params: &'a PatchParams) -> Answer<'a, Value> {
-        self.client.patch(id, patch, params)
+        Box::pin(async move {
+            let action = self.before_patch.lock().take();
+            if let Some(action) = action {
+                action.await;
+            }
+            Cluster::patch(self.client, id, patch, params).await
+        })
     }
 
     fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
@@ -194,12 +205,14 @@ async fn a_policy_change_that_meets_a_concurrent_write_is_retried() {
 async fn a_sharer_does_not_restore_the_provenance_of_an_object_that_has_just_been_orphaned() {
     let f = Fixture::new().await;
     let (creator, recorded) = (parent("creator"), Recorded::default());
-    f.run(&creator, &recorded, wanted("{}", Policy { deletion: Deletion::Orphan, ..OWNER }, None)).await;
+    f.run(&creator, &recorded, wanted(r#"{"k":"1"}"#, Policy { deletion: Deletion::Orphan, ..OWNER }, None)).await;
     let orphan = Box::pin(async { _ = f.run(&creator, &recorded, vec![]).await });
-    let between = Between::new(&f.client, 1, orphan);
-    let desired = wanted("{}", MERGE, None);
-    let outcome = run(&f.keeper, &between, &parent("sharer"), &Recorded::default(), desired, Extent::Whole).await;
-    assert_eq!(outcome.unwrap().apply_failures, 0);
+    let between = Between::before_first_patch(&f.client, orphan);
+    let (sharer, shared) = (parent("sharer"), Recorded::default());
+    let desired = || wanted(r#"{"k":"1"}"#, MERGE, None);
+    run(&f.keeper, &between, &sharer, &shared, desired(), Extent::Whole).await.unwrap();
+    assert_eq!(f.live("a").await.unwrap().label("projectcapsule.dev/created-by"), None);
+    assert_eq!(f.run(&sharer, &shared, desired()).await.apply_failures, 0);
     let live = f.live("a").await.unwrap();
     assert_eq!(live.label("projectcapsule.dev/managed-by"), Some("replications"));
     assert_eq!(live.label("projectcapsule.dev/created-by"), None);
