@@ -533,7 +533,12 @@ async fn a_terminated_workflow_stays_terminated_after_a_restore() {
     old.f.phase("app", "workflowSuspending").await;
     workflow::control(&old.f.client, "default", "app", Control::Terminate).await.unwrap();
     old.f.phase("app", "workflowTerminated").await;
-    restore_with_revisions(&old, &new).await;
+    restore(&old, &new, &kinds::APPLICATIONS, "app").await;
+    pass(WAIT_FOR_TRACKERS / 2).await;
+    for name in ["app-v1", "app-v2"] {
+        restore(&old, &new, &kinds::REVISIONS, name).await;
+    }
+    restore_trackers(&old, &new).await;
     new.f.phase("app", "workflowTerminated").await;
     workflow::restart(&new.f.client, "default", "app").await.unwrap();
     new.f.phase("app", "workflowSuspending").await;
@@ -551,9 +556,7 @@ async fn a_hold_outlasts_a_restore_of_the_application_before_its_revisions() {
     pass(WAIT_FOR_TRACKERS / 2).await;
     assert_eq!(new.f.get(&CONFIG_MAPS, "a").await, None);
     restore(&old, &new, &kinds::REVISIONS, "app-v1").await;
-    for tracker in old.f.client.api(&kinds::TRACKERS).list("", &Default::default()).await.unwrap().items {
-        restore(&old, &new, &kinds::TRACKERS, tracker.name()).await;
-    }
+    restore_trackers(&old, &new).await;
     new.f.data_is("a", r#"{"value":"1"}"#).await;
 }
 
@@ -568,6 +571,12 @@ async fn the_labels_of_a_restore_do_not_apply_an_object_once_more() {
     workflow::restart(&hub.f.client, "default", "app").await.unwrap();
     expect_rollouts(&hub, &["app-v1 edit succeeded", "app-v1 restart succeeded"]).await;
     assert_eq!(hub.f.data("a").await, r#"{"value":"rotated"}"#);
+}
+
+async fn restore_trackers(from: &Hub, to: &Hub) {
+    for tracker in from.f.client.api(&kinds::TRACKERS).list("", &Default::default()).await.unwrap().items {
+        restore_object(to, &kinds::TRACKERS, tracker).await;
+    }
 }
 
 async fn restore_with_revisions(from: &Hub, to: &Hub) {
