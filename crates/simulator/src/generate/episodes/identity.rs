@@ -36,6 +36,7 @@ fn reaching_outside(script: &Script, version: &str) -> Value {
 
 /// Under the rules of 0.4, an administrator's Application reaches outside until a member edits it, and after a review.
 fn trusted_author(script: &mut Script) {
+    script.exclude_restore();
     let (application, _) = shop_ids(script);
     let target = Id::of(&outside(script, "1"));
     script.apply(reaching_outside(script, "1"));

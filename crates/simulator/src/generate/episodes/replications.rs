@@ -118,6 +118,7 @@ fn relabelled_namespace(script: &mut Script) {
 
 /// A request refreshes a copy, and replaces one that is immutable.
 fn copied_objects(script: &mut Script) {
+    script.exclude_restore();
     let source = |version| {
         let fields = json!({"metadata": {"labels": {"copy": "yes"}}, "immutable": true, "data": {"version": version}});
         object("ConfigMap", "default/source", fields)

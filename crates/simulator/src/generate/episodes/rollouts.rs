@@ -113,6 +113,7 @@ fn terminated_rollout(script: &mut Script) {
 
 /// With `--semantics 0.5`, the objects of the previous version stay until the next one is healthy.
 fn unproven_version(script: &mut Script) {
+    script.exclude_restore();
     let old = [claim(&script.path("data")), config_map(&script.path("old"), json!({}))];
     let version = |script: &Script, objects| shop(script, json!({"components": [component("main", objects)]}));
     script.apply(version(script, [&old[..], &[web("1")]].concat()));
@@ -180,6 +181,7 @@ fn rollback_period(script: &mut Script) {
 
 /// A pause stops rollouts, healing and deletion until it ends.
 fn paused_application(script: &mut Script) {
+    script.exclude_restore();
     let (application, settings) = shop_ids(script);
     let pause =
         |script: &mut Script, value| script.patch(&application, json!({"metadata": {"labels": {PAUSE: value}}}));
