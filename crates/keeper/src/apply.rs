@@ -406,7 +406,7 @@ impl Work<'_> {
         if !item.identity.namespace.is_empty() {
             object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
         }
-        // A creator that orphans the object removes its provenance, which a sharer must not put back.
+        // A creator that orphans the object removes the `created-by` label, which another parent must not restore.
         let shares_provenance = !plan.created && others.created;
         let depends_on_live = desired.condition.is_some() || desired.rendered_from.is_some() || shares_provenance;
         if let Some(live) = plan.live.filter(|_| depends_on_live || !plan.created) {

@@ -115,7 +115,7 @@ fn terminating_namespace(script: &mut Script) {
     script.expect(&first, granting(4));
 }
 
-/// A deleted pool takes its quotas along, and its claims only if it is told to.
+/// Deleting a pool deletes its quotas. It deletes the claims only if the pool specifies that.
 fn deleted_pool(script: &mut Script) {
     offer(script, false);
     let pool = Id::new("ResourcePool", script.name);
