@@ -38,6 +38,8 @@ pub(crate) struct Claim {
     pub leaving: Option<Timestamp>,
     /// Whether the parent is releasing the object with the policy `Orphan`.
     pub orphans: bool,
+    /// Whether it does so as the object's creator.
+    pub orphans_own: bool,
     /// A digest of the last applied content, or 0 if it is unknown.
     pub content: u64,
     /// Whether another client has since changed or deleted the object, so that the applied content may be gone.

@@ -24,6 +24,7 @@ impl Keeper {
                 protects: None,
                 leaving: None,
                 orphans: false,
+                orphans_own: false,
                 content: 0,
                 disturbed: false,
             };

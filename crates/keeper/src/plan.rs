@@ -27,7 +27,7 @@ pub struct Target<'a> {
 /// The effect of other claims on the object on this one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rivals {
-    /// Whether another item, which remains, records that it created the object.
+    /// Whether another item, which remains or orphans the object, records that it created it.
     pub created: bool,
     /// The item that created the object is being released, or was: the object is handed over.
     pub handed_over: bool,
@@ -177,7 +177,7 @@ pub fn release(
     family_protects: bool,
 ) -> Release {
     let Some(live) = live else { return Release::Forget };
-    let sharing = Sharing { heirs, rivals, family_protects };
+    let sharing = Sharing { heirs, rivals, family_protects, is_orphaned_by_creator: false };
     match decide(&facts(live, target, sharing, Facts::new(Content::Plain, Cause::Requested)), &Guard::default()) {
         Verdict::Leave => Release::Forget,
         Verdict::Wait(_) => Release::Wait(AWAITS_HEIR),
@@ -203,6 +203,8 @@ pub(crate) struct Sharing {
     pub rivals: Rivals,
     /// Whether another parent of the family protects the object.
     pub family_protects: bool,
+    /// Whether another item has created the object, and is orphaning it.
+    pub is_orphaned_by_creator: bool,
 }
 
 /// Adds what the item and the other claims show to the facts about an object.
@@ -232,9 +234,10 @@ pub(crate) fn facts(live: &Value, target: Target<'_>, sharing: Sharing, known: F
     Facts { ownership, heir, is_kept, ..known }
 }
 
-fn has_created(live: &Value, target: Target<'_>, Sharing { heirs, rivals, .. }: Sharing) -> bool {
-    // Without heirs, another item's record of the creation is outdated, and must not keep the object alive.
-    is_created(live, target, Rivals { created: rivals.created && heirs != Heirs::None, ..rivals })
+fn has_created(live: &Value, target: Target<'_>, sharing: Sharing) -> bool {
+    // Any other record of the creation is outdated, and must not keep the object alive.
+    let is_current = sharing.heirs != Heirs::None || sharing.is_orphaned_by_creator;
+    is_created(live, target, Rivals { created: sharing.rivals.created && is_current, ..sharing.rivals })
 }
 
 /// Returns the patch of the tracking for a verdict under which the object stays, and whether the parent's fields go.

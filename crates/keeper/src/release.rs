@@ -204,7 +204,8 @@ impl Work<'_> {
             shared.drifted.notify_one();
         }
         let family_protects = index.family_protects(&key, &live, manager, self.parent.family);
-        let sharing = Sharing { heirs, rivals, family_protects };
+        let is_orphaned_by_creator = index.is_orphaned_by_creator(&key, manager);
+        let sharing = Sharing { heirs, rivals, family_protects, is_orphaned_by_creator };
         let mut facts = plan::facts(&live, target, sharing, known);
         let is_last_owner = facts.ownership == Ownership::Created && heirs == Heirs::None;
         facts.is_kept |= is_data && is_last_owner && index.is_orphaned_by_other(&key, &live, manager);

@@ -246,6 +246,7 @@ impl Keeper {
                 protects: protects.then_some(parent.family),
                 leaving: is_leaving.then_some(now),
                 orphans: is_orphaned,
+                orphans_own: is_orphaned && item.state.created,
                 content: 0,
                 disturbed: false,
             };

@@ -22,7 +22,12 @@ impl Index {
         let (leaving, staying): (Vec<&Claim>, Vec<&Claim>) = others.partition(|claim| claim.leaving.is_some());
         let created = staying.iter().any(|claim| claim.created);
         let handed_over = !created && (entry.handed_over || leaving.iter().any(|claim| claim.created));
-        Rivals { created, handed_over }
+        Rivals { created: created || self.is_orphaned_by_creator(key, manager), handed_over }
+    }
+
+    /// Returns whether an item other than that of `manager` has created an object and is orphaning it. No parent inherits it then.
+    pub fn is_orphaned_by_creator(&self, key: &ObjectKey, manager: &str) -> bool {
+        self.claims(key).any(|claim| *claim.manager != *manager && claim.orphans_own)
     }
 
     /// Returns whether a claim of the family other than that of `manager` protects `live`.

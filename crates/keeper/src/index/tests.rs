@@ -10,6 +10,7 @@ fn claim(parent: &str) -> Claim {
         protects: None,
         leaving: None,
         orphans: false,
+        orphans_own: false,
         content: 1,
         disturbed: false,
     }

@@ -218,6 +218,24 @@ async fn a_sharer_does_not_restore_the_provenance_of_an_object_that_has_just_bee
     assert_eq!(live.label("projectcapsule.dev/created-by"), None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_sharer_neither_inherits_nor_deletes_an_object_that_its_creator_is_orphaning() {
+    for stays in [true, false] {
+        let f = Fixture::new().await;
+        let (creator, recorded) = (parent("creator"), Recorded::default());
+        let (sharer, shared) = (parent("sharer"), Recorded::default());
+        f.run(&creator, &recorded, wanted(r#"{"k":"1"}"#, Policy { deletion: Deletion::Orphan, ..OWNER }, None)).await;
+        f.run(&sharer, &shared, wanted(r#"{"s":"1"}"#, MERGE, None)).await;
+        let desired = if stays { wanted(r#"{"s":"2"}"#, MERGE, None) } else { Vec::new() };
+        let meanwhile = Box::pin(async { _ = f.run(&sharer, &shared, desired).await });
+        let between = Between::new(&f.client, 1, meanwhile);
+        run(&f.keeper, &between, &creator, &recorded, vec![], Extent::Whole).await.unwrap();
+        f.run(&creator, &recorded, vec![]).await;
+        f.run(&sharer, &shared, vec![]).await;
+        assert_eq!(f.data("a").await, r#"{"k":"1"}"#, "the sharer stays at first: {stays}");
+    }
+}
+
 /// Surroundings without tenants and other declarations.
 struct Empty;
 
