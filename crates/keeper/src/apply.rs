@@ -23,8 +23,8 @@ use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, TAKEN, Target};
 use crate::policy::{Creation, Deletion};
-use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_custom, is_generated, is_parent};
-use crate::removal::{self, Clearance};
+use crate::prune::{ENDS_WITH_PERMIT, GENERATED, KEEP, has_marked_values, is_generated, is_parent};
+use crate::removal::{self, Clearance, may_own_claims};
 use crate::restore;
 use crate::run::{Done, Work, digest, manager};
 use crate::secrets;
@@ -144,11 +144,14 @@ impl Work<'_> {
     /// deletes it before any verdict, so it must be one that a rendering brings back.
     fn is_referenced(&self, desired: &Desired, live: Option<&Value>) -> bool {
         let rules = self.keeper.shared.prune_rules.lock();
-        // An Application, a replication or the custom resource of an operator can gain data at any time.
+        // An Application, a replication, a workload or the custom resource of an operator can gain data at any time.
         let is_data = |object: &Value| {
             let key = Identity::of(object).map(|id| id.object());
             key.is_some_and(|key| {
-                is_parent(&key) || is_custom(&key) || rules.is_data(&key, object) || has_marked_values(&key, object)
+                is_parent(&key)
+                    || may_own_claims(&key)
+                    || rules.is_data(&key, object)
+                    || has_marked_values(&key, object)
             })
         };
         rules.semantics < Semantics::V0_5
@@ -250,7 +253,7 @@ impl Work<'_> {
         }
         match self.scaling_obstacle(target, desired, live).await {
             Ok(None) => {}
-            Ok(Some(message)) => return Attempt::done(self.failed(item.clone(), &message)),
+            Ok(Some(done)) => return Attempt::done(done),
             Err(error) => return Attempt::done(self.request_failed(item.clone(), "reading claims failed", &error)),
         }
         let plan = Plan { live, created };
@@ -340,6 +343,11 @@ impl Work<'_> {
         }
     }
 
+    /// Returns why a backup may still bring the object of an item, or its claims.
+    pub(crate) fn restoring(&self, item: &Item) -> Option<Restoring> {
+        self.restored_by?(&item.identity)
+    }
+
     /// Returns the reason, other than an error, why the target cannot be applied.
     fn hindrance(&self, item: &Item, desired: &Desired, live: Option<&Value>) -> Option<Done> {
         let live_version = live.map_or("", |live| live.meta_str("resourceVersion"));
@@ -356,7 +364,7 @@ impl Work<'_> {
         }
         // An object without the parent's fields may belong to the next tenant of its namespace.
         let is_foreign = |live| managed::applied(live, &manager(self.parent, item)).is_none();
-        if let Some(restoring) = self.restored_by.and_then(|restored_by| restored_by(&item.identity))
+        if let Some(restoring) = self.restoring(item)
             && live.is_none_or(|live| matches!(restoring, Restoring::Reassigned(_)) && is_foreign(live))
         {
             let wait = |why: &dyn std::fmt::Display| {
@@ -627,7 +635,7 @@ impl Work<'_> {
         self.keeper.shared.outages.lock().failed(&self.parent.key, &item.identity)
     }
 
-    fn failed(&self, mut item: Item, message: &str) -> Done {
+    pub(crate) fn failed(&self, mut item: Item, message: &str) -> Done {
         item.state.ready = Some(false);
         item.state.message = message.to_owned();
         Done::kept(item, 0)

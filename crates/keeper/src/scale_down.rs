@@ -10,17 +10,17 @@ use crate::plan::Target;
 use crate::policy::Deletion;
 use crate::prune::{KEEP, has_claims};
 use crate::removal::scaling::{FIELDS, as_deletion, loses_claims};
-use crate::removal::{self, Cause, Contents, Facts, Heir, Verdict};
-use crate::run::Work;
+use crate::removal::{self, Cause, Contents, Facts, Heir, Obstacle, Verdict};
+use crate::run::{Done, Work};
 
 impl Work<'_> {
-    /// Returns why a target must not be applied, if that would delete claims which the table keeps or holds.
+    /// Returns the failure of a target whose apply would delete claims that the table does not release.
     pub(crate) async fn scaling_obstacle(
         &self,
         Target { item, manager, .. }: Target<'_>,
         desired: &Desired,
         live: Option<&Value>,
-    ) -> Result<Option<String>, Error> {
+    ) -> Result<Option<Done>, Error> {
         let key = item.identity.object();
         let Some(live) = live.filter(|live| has_claims(&key, live)) else { return Ok(None) };
         // A server-side apply resets an omitted field only if it was the parent's, and not an autoscaler's.
@@ -45,6 +45,8 @@ impl Work<'_> {
         };
         let doomed = as_deletion(live, &desired.object);
         let contents = match self.privileged {
+            // A marked claim may not be back yet.
+            _ if self.restoring(item).is_some() => Contents::Unknown,
             Some(client) => Box::pin(removal::read_contents(client, &key, &doomed, rules, &|_| false, false)).await?,
             // Permits ignore the marks of claims.
             None => Contents::Nothing,
@@ -59,18 +61,21 @@ impl Work<'_> {
             let staying = Facts { heir: Heir::Ready, cause: Cause::Requested, ..facts };
             facts.cordon = surroundings.survey(item, &doomed, staying, false).await?.facts.cordon;
         }
-        Ok(match removal::decide(&facts, self.guard) {
+        let verdict = removal::decide(&facts, self.guard);
+        let message = match verdict {
+            Verdict::Delete(_) => return Ok(None),
             Verdict::Wait(obstacle) => {
-                Some(format!("scaling down would delete claims: {}", obstacle.message(&item.identity)))
+                format!("scaling down would delete claims: {}", obstacle.message(&item.identity))
             }
-            Verdict::Delete(_) => None,
-            Verdict::Hold(reason) => Some(format!(
+            Verdict::Hold(reason) => format!(
                 "scaling down would delete claims that are held as {}; declare whenScaled: Retain, and delete them yourself",
                 reason.name()
-            )),
-            _ => Some(format!(
+            ),
+            _ => format!(
                 "scaling down would delete claims that are kept; remove the annotation {KEEP} or the policy Orphan first, or scale it through its other parent"
-            )),
-        })
+            ),
+        };
+        let retry_after = (verdict == Verdict::Wait(Obstacle::Unknown)).then(|| self.retry_delay(item));
+        Ok(Some(Done { retry_after, ..self.failed(item.clone(), &message) }))
     }
 }

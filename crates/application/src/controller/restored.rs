@@ -9,6 +9,8 @@ use std::collections::{BTreeSet, HashMap, HashSet, hash_map};
 use std::time::Duration;
 
 use keeper::internal::prune::Rules;
+use keeper::internal::removal::links::templated_claims;
+use keeper::internal::removal::scaling::loses_claims;
 use keeper::internal::restore::{self, Arrival, Edits};
 use keeper::internal::skip;
 use keeper::{Cluster, Identity, Kind};
@@ -106,8 +108,13 @@ impl Controller {
                 data(tracker, policies.as_ref(), &rules).filter(|it| !arrival.is_skipped(&it.identity.namespace))
             {
                 // The tenant's permission to read it may still have to be restored too.
-                if !matches!(Cluster::get(&hub, &entry.identity).await, Ok(Some(_))) {
+                let Ok(Some(live)) = Cluster::get(&hub, &entry.identity).await else {
                     return Ok(Some(described(&entry.identity)));
+                };
+                for claim in endangered_claims(entry, &live) {
+                    if !matches!(Cluster::get(&hub, &claim).await, Ok(Some(_))) {
+                        return Ok(Some(described(&claim)));
+                    }
                 }
             }
             if let Some(sources) = helm::missing_sources(&hub, tracker, application.namespace()).await {
@@ -162,6 +169,19 @@ impl Pass<'_> {
         };
         self.object.patch(patch).await
     }
+}
+
+/// Returns the claims of a StatefulSet that its entry would scale down. Only their marks show whether it may.
+fn endangered_claims(Entry { identity, raw, .. }: &Entry, live: &Value) -> Vec<Identity> {
+    if !raw.as_ref().is_some_and(|wanted| loses_claims(&identity.object(), live, wanted)) {
+        return Vec::new();
+    }
+    let claim = |(name, _): (String, _)| Identity {
+        kind: Kind::new("v1", "PersistentVolumeClaim"),
+        namespace: identity.namespace.clone(),
+        name: name.into(),
+    };
+    templated_claims(live).map(claim).collect()
 }
 
 /// Returns the record of someone else's object. The name of a revision or a tracker has no comma.

@@ -120,6 +120,8 @@ async fn spares_claims(
     live: &Value,
     wanted: &Value,
 ) -> Result<bool, Error> {
+    // A marked claim may not be back yet.
+    writer.await_restore(entry, wanted).await?;
     // An edit says nothing about the replicas that someone else has added.
     let differs = |applied: &Value| {
         let [before, now] = [applied, live].map(ordinals);

@@ -24,6 +24,7 @@ pub use contents::{Inspection, contains, has_contents, inspect, is_container, re
 pub use facts::{Cause, Choice, Content, Contents, Cordon, Facts, Heir, Need, Ownership, Standing};
 pub use group::{Candidate, Part, Role, decide_all};
 pub use owners::Dependents;
+pub(crate) use owners::may_own_claims;
 pub use table::{Row, decide};
 pub use withdrawal::withdraw;
 

@@ -16,6 +16,11 @@ use super::{Content, Contents, Facts, is_workload};
 use crate::identity::ObjectKey;
 use crate::prune::{Rules, has_claims, is_custom, is_marked};
 
+/// Returns whether an object is of a kind that users or operators make the owner of a claim.
+pub(crate) fn may_own_claims(key: &ObjectKey) -> bool {
+    is_custom(key) || is_workload(key)
+}
+
 /// A search for the data among the dependents of an object.
 #[derive(Clone, Copy)]
 pub struct Dependents<'a> {
@@ -36,7 +41,7 @@ impl Dependents<'_> {
     ///
     /// A request fails, and is not forbidden.
     pub async fn add_to(self, facts: Facts, key: &ObjectKey, live: &Value) -> Result<Facts, Error> {
-        if !(is_custom(key) || is_workload(key) && !has_claims(key, live)) || is_deleted(live) {
+        if !may_own_claims(key) || has_claims(key, live) || is_deleted(live) {
             return Ok(facts);
         }
         let contents = match Box::pin(self.read(live)).await {

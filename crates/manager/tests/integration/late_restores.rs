@@ -6,8 +6,8 @@ use crate::common::{Fixture, GTR, data, gtr};
 use crate::permit_endings::global_template;
 use crate::removals::{activate, replicate, settle};
 use crate::replications::{CLAIM, binding, block};
-use crate::restores::{as_restored, restore, restore_with_managers};
-use crate::several_parents::{APPLICATION, SECRET, application, deploy, has_password};
+use crate::restores::{TRACKER, as_restored, restore, restore_with_managers};
+use crate::several_parents::{APPLICATION, SECRET, application, database, deploy, has_password};
 
 const BINDING: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
 const REVISION: &str = "core.oam.dev/v1beta1/ApplicationRevision";
@@ -545,4 +545,58 @@ async fn no_tool_restores_the_binding_of_a_former_tenant_into_a_new_namespace() 
     saved.set_at(&["metadata", "labels", "tenancy.stanchion.dev/former-tenant"], "true".into());
     let api = f.client.acting_as("tool", &["system:masters"]).api(&f.resource(&saved).await);
     assert!(api.create("default", &saved).await.unwrap_err().to_string().contains("made for tenant members"));
+}
+
+const STATEFUL_SET: &str = "apps/v1/StatefulSet";
+
+/// Returns a StatefulSet in `solar-a` that deletes the claims of the Pods that it removes.
+fn shrinking_database(replicas: i64) -> String {
+    let fields =
+        format!("spec: {{replicas: {replicas}, persistentVolumeClaimRetentionPolicy: {{whenScaled: Delete}}, ");
+    database().replacen("spec: {", &fields, 1).replacen("name: db", "name: db, namespace: solar-a", 1)
+}
+
+async fn replicas(f: &Fixture) -> Option<i64> {
+    settle().await;
+    f.find(STATEFUL_SET, "solar-a", "db").await?.at(&["spec", "replicas"])?.as_int()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_application_scales_down_only_after_the_claims_are_back() {
+    let claim = |ordinal: u8, is_kept: bool| {
+        let annotations = format!("annotations: {{prune.stanchion.dev/keep: '{is_kept}'}}");
+        CLAIM.replace("name: data", &format!("name: data-db-{ordinal}, namespace: solar-a, {annotations}"))
+    };
+    let old = Fixture::new().await;
+    deploy(&old, "solar-a", "a", &shrinking_database(2)).await;
+    old.apply(&claim(1, true)).await;
+    old.apply(&application("solar-a", "a", &shrinking_database(1))).await;
+    assert_eq!(replicas(&old).await, Some(2));
+    for (is_kept, expected) in [(true, 2), (false, 1)] {
+        let new = Fixture::new().await;
+        new.apply(&claim(0, false)).await;
+        for (kind, namespace, name) in [
+            (STATEFUL_SET, "solar-a", "db"),
+            (APPLICATION, "solar-a", "a"),
+            (REVISION, "solar-a", "a-v2"),
+            (TRACKER, "", "a-v2-solar-a"),
+        ] {
+            restore_with_managers(&new, &old.find(kind, namespace, name).await.unwrap()).await;
+        }
+        assert_eq!(replicas(&new).await, Some(2));
+        new.apply(&claim(1, is_kept)).await;
+        assert_eq!(replicas(&new).await, Some(expected), "kept: {is_kept}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_live_application_scales_down_in_a_restored_namespace_only_after_the_wait() {
+    let f = Fixture::new().await;
+    deploy(&f, "default", "a", &shrinking_database(2)).await;
+    let mark = "metadata: {annotations: {tenancy.stanchion.dev/generated-as: solar-a saved-uid}}";
+    f.merge("Namespace", "", "solar-a", mark).await;
+    f.apply(&application("default", "a", &shrinking_database(1))).await;
+    assert_eq!(replicas(&f).await, Some(2));
+    outwait().await;
+    assert_eq!(replicas(&f).await, Some(1));
 }

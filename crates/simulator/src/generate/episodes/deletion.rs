@@ -105,12 +105,7 @@ fn owned_data(script: &mut Script) {
         script.add([Step::Do(User::Admin, Operation::Own(Id::of(data), vec![Id::of(owner)]))]);
         script.mark(&Id::of(data));
     }
-    // Under the rules of 0.4, the garbage collector would reach the Deployment of a replication before the manager.
-    let is_referenced = parent.id.kind == REPLICATION && !script.is_strict();
-    let removal = match Removal::pick(script) {
-        Removal::Foreground if is_referenced => Removal::Deletion,
-        removal => removal,
-    };
+    let removal = Removal::pick(script);
     script.act(User::Admin, parent.withdrawal(removal));
 }
 

@@ -24,7 +24,6 @@ fn scaled(script: &Script, replicas: u32, when_scaled: &str) -> [Value; 1] {
 
 /// An update does not scale a marked claim away, whichever version has the policy that deletes it.
 fn scale_down(script: &mut Script) {
-    script.exclude_restore();
     let parent = Parent::pick(script);
     let initial = script.dice.pick(&["Retain", "Delete"]);
     parent.deploy(script, &scaled(script, 2, initial));
