@@ -212,6 +212,11 @@ pub(crate) fn may_be_manifest(file: &Path) -> bool {
     !is_hidden && has_extension(file, &["env", "json", "tgz", "tpl", "yaml", "yml"])
 }
 
+/// Returns whether a file is neither a kustomization nor a `Chart.yaml`.
+pub(crate) fn is_plain(file: &Path) -> bool {
+    !KUSTOMIZATIONS.contains(&name(file)) && name(file) != "Chart.yaml"
+}
+
 pub(crate) fn has_extension(file: &Path, known: &[&str]) -> bool {
     file.extension().is_some_and(|extension| known.iter().any(|it| extension.eq_ignore_ascii_case(it)))
 }

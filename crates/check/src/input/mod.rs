@@ -312,6 +312,10 @@ impl Manifest {
                 value.set_at(&["apiVersion"], self.value.get("apiVersion").cloned().unwrap_or_default());
                 value.set_at(&["kind"], kind.as_str().into());
             }
+            // SOPS records its metadata once for the whole document.
+            if let Some(metadata) = self.value.get("sops").filter(|_| value.as_object().is_some()) {
+                value.set_at(&["sops"], metadata.clone());
+            }
             let item = Manifest::new(Fragment { value, place: self.place.child("items").child(index) });
             Manifest { duplicates: std::mem::take(&mut self.duplicates), ..item }.expand(out);
         }

@@ -78,7 +78,7 @@ pub(crate) struct Deployer {
     pub files: BTreeSet<PathBuf>,
     /// The manifest, the kustomization file or the `Chart.yaml` of a root, named in the same way.
     pub root_file: Option<PathBuf>,
-    /// The paths that it needs in its sources.
+    /// The paths that it needs in its sources, or that its `git` generators match.
     pub paths: Vec<PathBuf>,
     /// The URL, the revision and the settings of each source that the checkout stands for, with each path that is read there.
     pub revisions: BTreeSet<(String, String)>,
@@ -116,9 +116,10 @@ impl Deployer {
         Deployer { name: name.to_owned(), site, ..Deployer::default() }
     }
 
-    /// Returns whether a deployer of the current revision takes its place. Any can take that of a root.
-    pub fn is_succeeded_by(&self, new: &Deployer) -> bool {
-        self.tool == Tool::User || self.name == new.name
+    /// Returns the name by which it is recognized in another revision. The roots of a site share one, because their files
+    /// can be renamed.
+    pub fn lasting_name(&self) -> &str {
+        if self.tool == Tool::User { "" } else { &self.name }
     }
 
     /// Returns whether `new` reads other files than the checkout can show, because it stands for the sources of both. The

@@ -28,6 +28,8 @@ pub(crate) enum Opaque {
     Variables,
     /// The objects are those for an empty cluster, but the chart reads the real one.
     Lookup,
+    /// The user has excluded some of its files, and so their edits.
+    Excluded,
     /// The objects are known, but the clusters that get them are not.
     Clusters,
 }
@@ -56,6 +58,7 @@ impl Opaque {
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
             Opaque::Apis => "a chart whose objects depend on APIs that the cluster may have",
             Opaque::Variables => "a chart that was rendered with placeholders for unknown values",
+            Opaque::Excluded => "files that --exclude leaves out",
             Opaque::Clusters => "the clusters that a generator selects",
         }
     }
@@ -90,4 +93,6 @@ pub(crate) struct FileState {
     pub is_checked: bool,
     /// Whether a build that is deployed has read it.
     pub is_read: bool,
+    /// If it is neither checked nor read, the digests of its deployers that name a checked path.
+    pub deployers: Vec<String>,
 }

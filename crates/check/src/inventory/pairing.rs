@@ -130,7 +130,7 @@ impl<'a> Pairing<'a> {
     fn find_syncs(&mut self, old: Revision<'a>, new: Revision<'a>) {
         let mut retained = HashSet::new();
         for (entry, previous) in new.entries.iter().zip(&self.previous) {
-            let own = previous.filter(|position| old.entries[*position].deployer.is_succeeded_by(entry.deployer));
+            let own = previous.filter(|it| old.entries[*it].deployer.lasting_name() == entry.deployer.lasting_name());
             retained.extend(own);
             let is_changed = own.map(|position| &old.entries[position]).is_none_or(|before| {
                 before.manifest.value != entry.manifest.value || before.deployer.is_upgraded_to(entry.deployer)

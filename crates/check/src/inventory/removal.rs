@@ -1,6 +1,6 @@
 //! The objects that a deployer deletes.
 
-use super::{Deployer, Method, Request, Tool, Update, has_argo_option, has_flux_option};
+use super::{Deployer, Entry, Method, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
 use crate::repository::fields::{is_true, text};
 use object::Value;
@@ -84,15 +84,24 @@ impl Deployer {
             .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
     }
 
-    /// Returns why an object is deleted if a sync or an upgrade fails, whatever the cause of the failure is.
-    pub fn deletion_on_failure(&self, object: &Value) -> Option<&'static str> {
+    /// Returns why an object is deleted if a sync, an installation or an upgrade fails, whatever the cause of the failure is.
+    /// `before` is its previous version, and `is_installed` is whether the previous revision has this deployer.
+    pub fn deletion_on_failure(&self, object: &Value, before: &Entry, is_installed: bool) -> Option<&'static str> {
         if let Some(hook) = self.hook(object) {
             return hook.is_deleted_on_failure.then_some("it is a hook that a failed sync deletes");
         }
-        let remediation = self.object.at(&["spec", "upgrade", "remediation"])?;
+        let is_adopted = self.tool == Tool::Helm && !self.has_in_release(before);
+        let action = if is_adopted && !is_installed { "install" } else { "upgrade" };
+        let remediation = self.object.at(&["spec", action, "remediation"])?;
         let has_retries = remediation.get("retries").and_then(Value::as_int).is_some_and(|retries| retries != 0);
-        let uninstalls = text(remediation, &["strategy"]) == "uninstall"
-            && (has_retries || is_true(remediation, &["remediateLastFailure"]));
-        (uninstalls && self.deletes(object, Removal::Cascade)).then_some("Flux uninstalls it if the upgrade fails")
+        let remediates = (has_retries || is_true(remediation, &["remediateLastFailure"]))
+            && text(&self.object, &["spec", action, "strategy", "name"]) != "RetryOnFailure";
+        let cause = match (action, text(remediation, &["strategy"])) {
+            ("install", _) => "its new release adopts it, and Flux uninstalls that if the installation fails",
+            (_, "uninstall") => "Flux uninstalls it if the upgrade fails",
+            _ if is_adopted => "its release adopts it, and Flux's rollback deletes it if the upgrade fails",
+            _ => return None,
+        };
+        (remediates && self.deletes(object, Removal::Cascade)).then_some(cause)
     }
 }

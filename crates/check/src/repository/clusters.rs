@@ -7,7 +7,7 @@ use super::sources::Written;
 use super::{Build, Built, Context, argo, flux, interim, marks, snapshot, source_paths};
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
-use crate::input::files::{self, KUSTOMIZATIONS};
+use crate::input::files;
 use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::proof::{Doubt, Judgement};
 use std::collections::{HashMap, HashSet};
@@ -101,15 +101,15 @@ pub(super) fn assemble(
         if !ends_at_declaration {
             deployer.doubt = doubt_of_declaration;
         }
-        let needed = node.build.source_paths.iter().map(|source| super::paths::within(&source.path)).collect();
+        let needed = Vec::from_iter(node.build.source_paths.iter().map(|source| super::paths::within(&source.path)));
         let revisions = source_paths::report(&mut node.build, &paths, &context.names);
         if context.sources.reviews {
             deployer.revisions.extend(revisions);
-            deployer.paths = needed;
+            deployer.paths.extend(needed);
             let references = if deployer.tool == Tool::Helm { &applied } else { &declared };
             interim::complete_settings(&mut deployer.settings, references);
             deployer.interim = interim::build(context, files, &deployer);
-            deployer.root_file = node.parent.is_none().then(|| snapshot::key(context, &node.file));
+            deployer.root_file = node.file.is_file().then(|| snapshot::key(context, &node.file));
             deployer.files = node.build.read().map(|path| snapshot::key(context, path)).collect();
             if context.sources.require_coverage
                 && node.unset.as_ref().is_some_and(|(it, _)| !flux::missing_sources(it, &declared).is_empty())
@@ -209,7 +209,7 @@ impl<'a> Trees<'a> {
             entry_points.iter().filter(uses_bootstrap).map(|root| (root.file.parent(), *root)).collect();
         let place = |root: &Root| {
             let own = &self.nodes[root.node].deployer;
-            let is_file = !KUSTOMIZATIONS.contains(&files::name(&root.file)) && files::name(&root.file) != "Chart.yaml";
+            let is_file = files::is_plain(&root.file);
             let unreached = (Site { name: own.name.clone(), is_cluster: false }, Some(Doubt::Unreached));
             match bootstrapped.get(&root.file.parent()) {
                 _ if clusters.contains_key(&root.node) => {

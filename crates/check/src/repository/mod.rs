@@ -147,6 +147,15 @@ impl Context<'_> {
         !patterns.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), patterns) || self.is_ignored(path)
     }
 
+    /// Like [`Self::excludes`], for a path that a deployer reads. `build` records that the user hides some of its objects.
+    fn omits(&self, path: &Path, build: &mut Build) -> bool {
+        let is_omitted = self.excludes(path);
+        if is_omitted && !self.is_ignored(path) {
+            build.opaque(Opaque::Excluded, Vec::new());
+        }
+        is_omitted
+    }
+
     /// Returns whether a review leaves out a canonical path, because no commit will have it. That does not hold for the
     /// paths that the user names, or for the archives that a deployer gets from `helm dependency build`.
     fn is_ignored(&self, path: &Path) -> bool {
@@ -207,7 +216,10 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
     let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
-        parsed.iter_mut().for_each(|manifests| prepare_file(&context, manifests));
+        if let Ok(manifests) = &mut parsed {
+            prepare_file(&context, manifests);
+            locate_root(&context, file, manifests);
+        }
         input.add(if file.is_fragment { Err(file.unbuilt()) } else { parsed });
     }
     if !build.manifests.is_empty() {
@@ -273,6 +285,16 @@ fn parse(sources: &Sources, file: &File) -> Result<Vec<Manifest>, Finding> {
         manifests.iter_mut().for_each(helm::mark_output);
     }
     Ok(manifests)
+}
+
+/// Records the file of a plain root in a work tree, where a review can tell whether its objects leave their directory.
+fn locate_root(context: &Context<'_>, file: &File, manifests: &mut [Manifest]) {
+    if context.sources.work_tree.is_none() {
+        return;
+    }
+    let root_file = Some(snapshot::key(context, &file.canonical()));
+    let root = Arc::new(Deployer { root_file, ..Deployer::of_directory(&file.path.display().to_string()) });
+    manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![root.clone()]);
 }
 
 /// Returns the root of the unknown objects that belong to no deployer, such as those of a helmfile.

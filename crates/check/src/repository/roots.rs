@@ -202,6 +202,17 @@ impl<'a> Search<'a> {
     /// Renders the charts that nothing deploys. Those with dependencies come first, because they configure others.
     fn render_with_defaults(&mut self, charts: Vec<PathBuf>) {
         let has_values = !self.context.sources.values.is_empty();
+        // A chart that declares deployers but yields none here may deploy any other one, with any values.
+        let nodes = &self.deployments.nodes;
+        let hides_deployers = |root: &Root| {
+            root.tool.is_some()
+                && root.file.ends_with("Chart.yaml")
+                && !self.roots.iter().filter(|other| other.file == root.file).any(|other| {
+                    !nodes[other.node].build.manifests.is_empty()
+                        || nodes.iter().any(|it| it.parent == Some(other.node))
+                })
+        };
+        let doubt = (!has_values && self.roots.iter().any(hides_deployers)).then_some(Doubt::GuessedValues);
         let (dependents, others): (Vec<_>, Vec<_>) =
             charts.into_iter().partition(|chart| helm::has_dependencies(chart));
         for charts in [dependents, others] {
@@ -210,9 +221,10 @@ impl<'a> Search<'a> {
                 let configures = |build: &Build| build.configured_charts.contains(chart);
                 let is_configured =
                     configures(&self.rest) || self.deployments.nodes.iter().any(|node| configures(&node.build));
-                self.start(
-                    self.chart_candidate(standalone::with_defaults(self.context, chart, is_configured), has_values),
-                );
+                let release = standalone::with_defaults(self.context, chart, is_configured);
+                let mut candidate = self.chart_candidate(release, has_values);
+                candidate.deployer.doubt = doubt;
+                self.start(candidate);
             }
             self.deployments.settle_releases();
         }

@@ -1,8 +1,11 @@
 //! Lists every file of a revision, so that a review can account for those that differ.
 
-use super::{Context, cache, helm, paths};
+use super::fields::nodes;
+use super::{Context, cache, deploying_tool, helm, paths};
+use crate::input::{file, files};
 use crate::inventory::{FileState, Snapshot};
 use crate::parallel;
+use object::{Value, json};
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -22,16 +25,44 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
         pending.extend(paths::children(&path).into_iter().filter(|child| !is_left_out(child)));
     }
     let states = parallel::map(&Vec::from_iter(found), |path| {
+        let is_checked = context.names.is_checked(path);
+        let is_read = path.ancestors().any(|ancestor| read.contains(ancestor));
         let state = FileState {
             name: context.names.of(path),
             digest: digest(path).filter(|_| !context.is_ignored(path)),
             is_link: path.is_symlink(),
-            is_checked: context.names.is_checked(path),
-            is_read: path.ancestors().any(|ancestor| read.contains(ancestor)),
+            is_checked,
+            is_read,
+            deployers: if is_checked || is_read { Vec::new() } else { deployers_of_checked_paths(context, path) },
         };
         (key(context, path), state)
     });
     states.into_iter().collect()
+}
+
+/// Returns the digests of the deployers in a file that name a checked path, or a path above or within one.
+fn deployers_of_checked_paths(context: &Context<'_>, path: &Path) -> Vec<String> {
+    let is_yaml = files::has_extension(path, &["yaml", "yml"]) && path.is_file();
+    let Some(top) = context.sources.work_tree.as_ref().filter(|_| is_yaml) else { return Vec::new() };
+    let content = std::fs::read_to_string(path).unwrap_or_default();
+    if !content.contains("fluxcd.io/") && !content.contains("argoproj.io/") {
+        return Vec::new();
+    }
+    let overlaps = |written: &str| {
+        // A pattern or a template can stand for anything below its literal steps.
+        let steps = written.split('/').take_while(|step| !step.contains(['*', '{']));
+        let literal = paths::within(&Vec::from_iter(steps).join("/"));
+        let named = top.join(&literal);
+        (literal.file_name().is_some() || [".", "./"].contains(&written))
+            && context.names.checked().iter().any(|checked| checked.starts_with(&named) || named.starts_with(checked))
+    };
+    let names_checked_path = |object: &Value| {
+        let mut fields = nodes(object, |_, _| false).filter(|(key, _)| ["chart", "path"].contains(key));
+        deploying_tool(object).is_some() && fields.any(|(_, value)| value.as_str().is_some_and(overlaps))
+    };
+    let manifests = file::output("", content.as_bytes()).unwrap_or_default();
+    let deployers = manifests.iter().map(|manifest| &manifest.value).filter(|object| names_checked_path(object));
+    deployers.map(|object| cache::digest(&json::to_vec(object))).collect()
 }
 
 /// Returns the keys of the paths that an unknown part names, and of all that the charts among them can read.

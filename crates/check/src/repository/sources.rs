@@ -197,8 +197,7 @@ impl<'a> Declared<'a> {
             }
             Tool::Argo => declared.read_application(context, files, manifest, &argo::Application::written(manifest)),
             Tool::ArgoSet => {
-                let revisions = &mut declared.deployer.revisions;
-                for application in argo::generate(context, manifest, revisions, &mut declared.build) {
+                for application in argo::generate(context, manifest, &mut declared.deployer, &mut declared.build) {
                     let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
                     generated.read_application(context, files, manifest, &application);
                     generated.check_fields(manifest, "spec.template.", &[]);
@@ -284,7 +283,8 @@ impl<'a> Declared<'a> {
 
     fn add_releases(&mut self, context: &Context<'_>, releases: impl IntoIterator<Item = Release>) {
         for release in releases {
-            let is_excluded = release.directory().is_some_and(|chart| context.excludes(&chart.join("templates")));
+            let is_excluded =
+                release.directory().is_some_and(|chart| context.omits(&chart.join("templates"), &mut self.build));
             match release.owner.as_ref().filter(|_| is_excluded) {
                 Some(owner) => {
                     self.build.releases.remove(&owner.identity());
@@ -326,7 +326,7 @@ impl<'a> Declared<'a> {
                     source.report_other_files(context, &validated.collect(), &mut self.build);
                     self.sources.push(Source::Files(applied, namespace.to_owned()));
                 }
-                Target::Directory(source) if context.excludes(&source.path) => {}
+                Target::Directory(source) if context.omits(&source.path, &mut self.build) => {}
                 Target::Directory(source) => {
                     let mut overlay =
                         Overlay::new(context, source.path.clone(), Vec::from_iter(source.additions(context)));
@@ -388,7 +388,7 @@ impl<'a> Declared<'a> {
         let mut additions = vec![flux.additions(&directory)];
         let mut scan = Scan::default();
         if kustomization_file(&directory).is_none() {
-            scan.visit(context, &directory, ignore);
+            scan.visit(context, &directory, ignore, &mut self.build);
             let resources: Vec<_> = scan.resources.iter().map(|path| path.display().to_string()).collect();
             additions.push(Fragment { value: map! { "resources" => resources }.into(), place: place.clone() });
         }

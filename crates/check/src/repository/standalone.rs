@@ -1,5 +1,6 @@
 //! The charts that no object of the repository deploys.
 
+use super::fields::entries;
 use super::helm::{self, Release, Values};
 use super::{Build, Chart, Context, paths};
 use crate::coverage::Gap;
@@ -54,7 +55,7 @@ pub(super) fn is_incomplete(chart: &Path) -> bool {
         read.iter().any(|other| path.starts_with(other) || other.starts_with(&path))
     };
     let reads_blank = leaves.iter().any(|(path, value)| is_blank(value) && is_read(path));
-    (leaves.is_empty() || reads_blank || !environments(chart).is_empty())
+    (entries(&defaults, &[]).next().is_none() || reads_blank || !environments(chart).is_empty())
         && templates.iter().any(|text| text.contains(".Values"))
 }
 

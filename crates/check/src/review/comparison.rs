@@ -76,7 +76,7 @@ impl<'a> Comparison<'a, '_> {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, &cause));
                 continue;
             }
-            let is_retained = before.deployer.is_succeeded_by(entry.deployer) || is_applied;
+            let is_retained = is_applied || review.keeps_deployer(before.deployer, entry.deployer);
             let fate = self.fate(before, is_retained);
             if fate == Fate::Deleted(Trigger::Selector) {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, DESELECTED));
@@ -96,6 +96,10 @@ impl<'a> Comparison<'a, '_> {
                 }
                 Fate::Deleted(Trigger::Removal) if is_retained => {
                     Some("a parent is deleted, renamed or replaced, which deletes it")
+                }
+                Fate::Deleted(Trigger::Removal) if before.deployer.tool == Tool::User => {
+                    handover = format!("it leaves {}, whose deployer is assumed to delete it", before.deployer.name);
+                    Some(handover.as_str())
                 }
                 Fate::Deleted(Trigger::Removal) => {
                     handover = format!(
@@ -123,7 +127,8 @@ impl<'a> Comparison<'a, '_> {
             }
             let scaling = loss::of_scaling(old, if is_sent { new } else { old }, || review.autoscalers(new, site));
             let may_fail = is_sent && review.settings.reviews && entry.deployer.tracks(entry.manifest);
-            let on_failure = entry.deployer.deletion_on_failure(new).filter(|_| may_fail);
+            let is_installed = self.successors.has_predecessor(entry.deployer);
+            let on_failure = may_fail.then(|| entry.deployer.deletion_on_failure(new, before, is_installed)).flatten();
             let without_api = entry
                 .manifest
                 .needs_other_api(before.manifest)
@@ -178,15 +183,19 @@ impl<'a> Comparison<'a, '_> {
         let surviving: HashSet<_> =
             self.paired.iter().map(|position| location(&review.old.entries[*position])).collect();
         let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
-        let added: HashSet<_> = added.map(|(_, entry)| (entry.manifest.kind(), entry.manifest.name())).collect();
+        let added = Vec::from_iter(added.map(|(_, entry)| entry));
         for entry in review.pairing.removed(review.old) {
             let Entry { manifest, deployer, .. } = *entry;
             let site = review.pairing.site(deployer);
             let survives = surviving.contains(&location(entry));
+            let is_successor = |new: &&Entry| {
+                (new.manifest.name(), new.manifest.kind()) == (manifest.name(), manifest.kind())
+                    && review.keeps_deployer(deployer, new.deployer)
+            };
             let (action, cause) = match self.fate(entry, false) {
                 _ if manifest.value.name().is_empty() => continue,
                 // A file that nothing deployed is now in use.
-                _ if deployer.is_unused() && added.contains(&(manifest.kind(), manifest.name())) => continue,
+                _ if deployer.is_unused() && added.iter().any(is_successor) => continue,
                 Fate::Deleted(Trigger::Selector) => (Action::Delete, DESELECTED.to_owned()),
                 Fate::Deleted(_) if survives && deployer.tool != Tool::User => (
                     Action::Recreate,

@@ -50,12 +50,6 @@ pub(super) struct Successors<'a> {
     deleting: HashSet<&'a str>,
 }
 
-/// Returns the name by which a deployer is recognized in another revision. The roots of a site count as one, because
-/// their files can be renamed.
-fn name(deployer: &Deployer) -> &str {
-    if deployer.tool == Tool::User { "" } else { &deployer.name }
-}
-
 impl<'a> Successors<'a> {
     pub fn new(pairing: &'a Pairing<'a>, old: Revision<'a>, new: Revision<'a>, edits: &Edits) -> Self {
         let previous: Vec<_> = old.deployers.iter().map(|deployer| (&**deployer, pairing.site(deployer))).collect();
@@ -66,7 +60,7 @@ impl<'a> Successors<'a> {
             let mut groups: HashMap<Group, Vec<&Deployer>> = HashMap::new();
             for &(deployer, site) in all {
                 let has_site = deployer.tool != Tool::User || sites.iter().all(|known| known.contains(site));
-                groups.entry((has_site.then_some(site), name(deployer))).or_default().push(deployer);
+                groups.entry((has_site.then_some(site), deployer.lasting_name())).or_default().push(deployer);
             }
             groups
         });
@@ -80,7 +74,7 @@ impl<'a> Successors<'a> {
         }
         let mut by_name: HashMap<_, Vec<_>> = HashMap::new();
         for (deployer, site) in current.iter().copied() {
-            by_name.entry((site, name(deployer))).or_default().push(deployer);
+            by_name.entry((site, deployer.lasting_name())).or_default().push(deployer);
         }
         let deleting = old.deployers.iter().chain(new.deployers).filter(|deployer| deployer.may_delete());
         Successors {
@@ -112,10 +106,10 @@ impl<'a> Successors<'a> {
     /// Returns the current version of a deployer. Two parents can each apply one of the same name.
     pub fn of(&self, old: &'a Deployer) -> Option<&'a Deployer> {
         let likeness = |new: &&Deployer| {
-            let has_same_parent = old.parent.as_deref().map(name) == new.parent.as_deref().map(name);
-            (old.name == new.name, has_same_parent, old.object == new.object, new.extent == Extent::Failed)
+            let [before, after] = [old, *new].map(|it| it.parent.as_deref().map(Deployer::lasting_name));
+            (old.name == new.name, before == after, old.object == new.object, new.extent == Extent::Failed)
         };
-        self.by_name.get(&(self.pairing.site(old), name(old)))?.iter().copied().max_by_key(likeness)
+        self.by_name.get(&(self.pairing.site(old), old.lasting_name()))?.iter().copied().max_by_key(likeness)
     }
 
     /// Returns whether a change to the source of a deployer can delete objects, directly or through the deployers that it applies.
@@ -125,7 +119,7 @@ impl<'a> Successors<'a> {
 
     /// Returns whether the previous revision has a current deployer too.
     pub fn has_predecessor(&self, new: &'a Deployer) -> bool {
-        self.predecessors.contains(&(Some(&new.site), name(new)))
+        self.predecessors.contains(&(Some(&new.site), new.lasting_name()))
     }
 
     /// Returns whether the change affects the unknown objects of a previous or a current deployer.
@@ -169,7 +163,8 @@ impl<'a> Successors<'a> {
             None => self.fate(parent, &old.object, false),
             Some(new) if old.is_uninstalled_by(new) => Fate::Deleted(Trigger::Reinstallation),
             Some(new) => {
-                let new_parent = new.parent.as_deref().filter(|new_parent| parent.is_succeeded_by(new_parent));
+                // If a root prunes the deploying object, `add_deletions` records that. A bootstrap has no such object.
+                let new_parent = new.parent.as_deref().filter(|it| parent.tool == Tool::User || parent.name == it.name);
                 let is_narrowed = |before| new.cluster_selectors.iter().all(|after| excludes_some(before, after));
                 let is_deselected = new_parent.is_some_and(Deployer::prunes)
                     && !new.cluster_selectors.is_empty()

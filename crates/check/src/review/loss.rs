@@ -114,7 +114,9 @@ fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
         return Some(Loss::Data("its new reclaim policy deletes its content as soon as it has no claim".to_owned()));
     }
     let is_edited = old.get("spec") != new.get("spec");
-    (is_edited && may_create_data(old) || alters_storage(old, new) || redirects_deployers(old, new))
+    let pushed = remote_secrets(new);
+    let drops_secret = !pushed.is_empty() && remote_secrets(old).iter().any(|secret| !pushed.contains(secret));
+    (is_edited && may_create_data(old) || drops_secret || alters_storage(old, new) || redirects_deployers(old, new))
         .then_some(Loss::Unknown)
 }
 
@@ -197,9 +199,25 @@ pub(super) fn may_create_data(object: &Value) -> bool {
 fn may_own_data(object: &Value) -> bool {
     match type_of(object) {
         ("", _, "Secret") => is_filled_by_controller(object),
-        ("external-secrets.io", ..) => nodes(object, |_, _| false).any(|(key, _)| key == "generatorRef"),
+        ("external-secrets.io", ..) => {
+            nodes(object, |_, _| false).any(|(key, _)| key == "generatorRef") || !remote_secrets(object).is_empty()
+        }
         _ => may_create_data(object) || has_unknown_controller(object) && !is_stateless(object),
     }
+}
+
+/// Returns the stores and the keys of a PushSecret, if its controller deletes a secret there once it is no longer named.
+fn remote_secrets(object: &Value) -> Vec<&Value> {
+    let spec = match type_of(object) {
+        ("external-secrets.io", _, "PushSecret") => object.get("spec"),
+        ("external-secrets.io", _, "ClusterPushSecret") => object.at(&["spec", "pushSecretSpec"]),
+        _ => None,
+    };
+    let Some(spec) = spec.filter(|spec| !["", "None"].contains(&text(spec, &["deletionPolicy"]))) else {
+        return Vec::new();
+    };
+    let keys = list(spec, &["data"]).iter().filter_map(|item| item.at(&["match", "remoteRef"]));
+    list(spec, &["secretStoreRefs"]).iter().chain(keys).collect()
 }
 
 /// Returns whether an object is a custom resource whose objects are neither built nor rendered here.

@@ -5,6 +5,7 @@ pub(crate) mod diff;
 mod edits;
 mod fate;
 mod generators;
+mod handover;
 pub(crate) mod loss;
 mod obstacles;
 mod project;
@@ -18,6 +19,7 @@ mod watched;
 pub use diff::FieldChange;
 pub(crate) use edits::Edits;
 pub(crate) use renderings::Renderings;
+pub use uncompared::is_documentation;
 
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
@@ -28,6 +30,7 @@ use crate::settings::Settings;
 use fate::Successors;
 use object::{Map, map};
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 
 pub(crate) const RACE: &str = "this happens if a deployer sees the new files before its own new settings";
 const NOT_COMPARED: &str = "not compared: ";
@@ -227,6 +230,11 @@ impl<'a> Review<'a> {
 
     pub fn identity(&self, entry: &Entry<'a>) -> Identity<'a> {
         identity(&entry.manifest.value, &self.settings.options.namespace)
+    }
+
+    /// Returns whether the current revision has a file or a directory.
+    fn has_path(&self, path: &Path) -> bool {
+        self.files.range(path.to_owned()..).next().is_some_and(|(file, _)| file.starts_with(path))
     }
 
     pub fn key_of_previous(&self, old: &'a Deployer) -> DeployerKey<'a> {

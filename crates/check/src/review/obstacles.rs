@@ -23,9 +23,8 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     let mut namespaces = known_namespaces(review);
     let [old_waits, waits] = [review.old, review.new].map(|revision| Waits::new(revision.deployers));
     let mut late = waits::late_prerequisites(review, &waits);
-    let mut abandoned = volumes::abandoned(review, changes);
     let quotas = Vec::from_iter(review.new.entries.iter().filter(|entry| entry.manifest.kind() == "ResourceQuota"));
-    let mut findings = Vec::new();
+    let mut findings = volumes::abandoned(review, changes);
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Entry { manifest, deployer, .. } = *entry;
         if deployer.is_unused() || deployer.request(manifest).update == Update::Skip {
@@ -39,7 +38,6 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
         warnings.extend(absent_namespace(entry, &mut namespaces));
         warnings.extend(late.remove(&position));
-        warnings.extend(abandoned.remove(&position));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());

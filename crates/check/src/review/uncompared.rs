@@ -16,7 +16,7 @@ use crate::repository::understood;
 use crate::unknown::has_placeholder;
 use object::Value;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 const DOCUMENTS: [&str; 10] = ["adoc", "drawio", "gif", "jpeg", "jpg", "md", "pdf", "png", "rst", "svg"];
@@ -94,7 +94,7 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     if kinds.contains(&Opaque::Clusters) && edits.has_cluster() {
         return true;
     }
-    if kinds.iter().all(|kind| *kind == Opaque::Clusters) {
+    if kinds.iter().all(|kind| matches!(kind, Opaque::Excluded | Opaque::Clusters)) {
         return false;
     }
     let has_only_variables = matches!(kinds.first(), Some(Opaque::Variables | Opaque::Lookup));
@@ -128,12 +128,18 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
         let reason = format!("the change deletes its objects, which may hold data; some depend on {cause}");
         return Some((Severity::Warning, reason));
     }
-    if new.is_none() && old.prunes() && successors.fate_of_deployer(old) == Fate::Orphaned {
-        // A deployer fails, and so prunes nothing, if its path no longer exists.
-        let exists = |path: &PathBuf| review.files.keys().any(|file| file.starts_with(path));
-        let is_edited = edits.files.iter().any(|(file, _)| old.has_read(file));
-        let description = "the files of a deployer that is no longer applied but keeps running";
-        return (is_edited && old.paths.iter().all(exists)).then(|| affecting(description, true));
+    let may_delete = successors.may_delete(&old.name);
+    if new.is_none() && may_delete && successors.fate_of_deployer(old) == Fate::Orphaned {
+        let is_input = |file: &Path| old.has_read(file) || reads(old, file) || old.paths.iter().any(|it| it == file);
+        // An edit of `kind` stands for an addition or a removal, as of a source that is orphaned with it.
+        let is_edited = edits.files.iter().any(|(file, _)| is_input(file))
+            || edits.used_by(&old.object, old.home()).iter().any(|edit| !edit.fields.contains("kind"))
+            || old.opaque.contains(&Opaque::Clusters) && edits.has_cluster();
+        // Without one of its paths, an ApplicationSet deletes an Application. Any other deployer fails, and prunes nothing.
+        let has_paths = old.paths.iter().all(|path| review.has_path(path));
+        let is_affected = if has_paths { is_edited } else { old.tool == Tool::ArgoSet };
+        let description = "the inputs of a deployer that is no longer applied but keeps running";
+        return is_affected.then(|| affecting(description, true));
     }
     // A deployer that is gone and leaves its objects deletes nothing.
     let new = new.or((old.tool == Tool::User).then_some(old))?;
@@ -141,7 +147,6 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
         return Some((Severity::Warning, reason.to_owned()));
     }
-    let may_delete = successors.may_delete(&old.name);
     if successors.is_affected(old) {
         return Some(affecting(old.opaque.first()?.description(), may_delete));
     }
@@ -341,9 +346,9 @@ fn of_files<'a>(
             kind: *kind,
             may_delete: successors.may_delete(&deployer.name),
         };
-        // A chart that was rendered has named all of its files.
-        let is_rendered = |kind| matches!(kind, Opaque::Upgrade | Opaque::Apis | Opaque::Variables | Opaque::Lookup);
-        unknown.extend(deployer.opaque.iter().filter(|kind| !is_rendered(**kind)).map(reader));
+        // A build that has succeeded has named all of its files.
+        let built = [Opaque::Upgrade, Opaque::Apis, Opaque::Variables, Opaque::Lookup, Opaque::Excluded];
+        unknown.extend(deployer.opaque.iter().filter(|kind| !built.contains(kind)).map(reader));
     }
     for &&Entry { manifest, deployer, .. } in controllers {
         unknown.push(Reader {
@@ -361,6 +366,13 @@ fn of_files<'a>(
     let mut found = Vec::new();
     for (path, states) in &edits.files {
         let Some(state) = states.last() else { continue };
+        let current = review.files.get(*path).map_or(&[][..], |file| &file.deployers);
+        if let Some(old) = review.old.entries.first()
+            && states.iter().flat_map(|state| &state.deployers).any(|deployer| !current.contains(deployer))
+        {
+            let reason = affecting("a deployer of the checked paths that is declared outside them", true);
+            found.push(about_file(state, review.pairing.site(old.deployer), reason));
+        }
         if is_documentation(path) || deployers.iter().any(|(it, _)| reads(it, path)) {
             continue;
         }
@@ -404,11 +416,13 @@ fn may_read(kind: Opaque, is_manifest: bool) -> bool {
         | Opaque::Apis
         | Opaque::Variables
         | Opaque::Lookup
+        | Opaque::Excluded
         | Opaque::Clusters => false,
     }
 }
 
-fn is_documentation(file: &Path) -> bool {
+/// Returns whether a file, relative to the top of its repository, only describes that repository.
+pub fn is_documentation(file: &Path) -> bool {
     // Helm renders every file among a chart's templates.
     let is_template = file.iter().any(|step| step == "templates") && !file.starts_with(".github");
     let is_metadata = |path: &Path| METADATA.iter().any(|start| files::name(path).starts_with(start));

@@ -1,6 +1,7 @@
-//! Finds the workloads that leave their claims behind and start with empty ones, as a renamed StatefulSet does.
+//! Finds the workloads that leave their claims behind, as a renamed StatefulSet does.
 
-use super::{Change, Review, is_accepted};
+use super::{Action, Change, Review, is_accepted};
+use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::pod_spec_path;
 use crate::inventory::{Entry, Site};
 use crate::repository::fields::{given, list};
@@ -18,59 +19,71 @@ struct Claims<'a> {
     mounted: Vec<Claim<'a>>,
 }
 
-/// Returns a warning for each such workload, by its position. The losses among `changes` have their own warnings.
-pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> HashMap<usize, String> {
+/// Returns a warning for each workload with a claim that nothing mounts after the change, unless a claim with content takes
+/// its place. The losses among `changes` have their own warnings.
+pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Finding> {
     let of_old = |old: &Entry<'a>| Claims::of(review, old, review.pairing.site(old.deployer));
     let current = Vec::from_iter(review.new.entries.iter().map(|new| Claims::of(review, new, &new.deployer.site)));
     let mounted: HashSet<&Claim> = current.iter().flat_map(|claims| &claims.mounted).collect();
+    let listed =
+        |site: &'a Site, name: String| changes.iter().filter(move |it| it.object == name && it.cluster == site.name);
     let mut existing = HashSet::new();
     let mut reported = HashSet::new();
     for old in review.old.entries {
         let claims = of_old(old);
         existing.extend(claims.mounted);
         for (claim, _) in claims.defined {
-            let is_lost = |change: &Change| {
-                change.loses_data && change.cluster == claim.0.name && change.object == old.manifest.qualified_name()
-            };
-            if changes.iter().any(is_lost) || is_accepted(review.settings, old.manifest, claim.0) {
+            let names = [old.manifest.qualified_name(), format!("Namespace/{}", old.manifest.value.namespace())];
+            let is_lost = names.into_iter().flat_map(|name| listed(claim.0, name)).any(|change| change.loses_data);
+            if is_lost || is_accepted(review.settings, old.manifest, claim.0) {
                 reported.insert(claim.clone());
             }
             existing.insert(claim);
         }
     }
-    let mut empty = HashSet::new();
-    for (claim, declaration) in current.iter().flat_map(|claims| &claims.defined) {
-        if has_content(declaration) {
-            existing.insert(claim.clone());
-        } else {
-            empty.insert(claim);
-        }
-    }
+    let defined = current.iter().flat_map(|claims| &claims.defined);
+    let restored = defined.filter(|(claim, declaration)| has_content(declaration) && !existing.contains(claim));
+    let restored: HashSet<&Claim> = restored.map(|(claim, _)| claim).collect();
+    // The restored claims of the added workloads, by site. Each can replace one claim of a removed workload.
+    let mut spare: HashMap<&Site, usize> = HashMap::new();
 
-    let removed = review.pairing.removed(review.old);
-    let mut warnings = HashMap::new();
-    for (position, (new, claims)) in review.new.entries.iter().zip(&current).enumerate() {
-        let fresh = claims.mounted.iter().find(|claim| empty.contains(claim) && !existing.contains(*claim));
-        let fresh = fresh.map(|(.., name)| format!("the new claim {name}"));
-        let scratch = || {
-            let known = scratch_volumes(review.previous(position)?);
-            let added = scratch_volumes(new).into_iter().find(|name| !known.contains(name));
-            added.map(|name| format!("the emptyDir {name}"))
+    let is_left = |claim: &&Claim| !mounted.contains(*claim) && !reported.contains(*claim);
+    let mut findings = Vec::new();
+    for (position, (new, after)) in review.new.entries.iter().zip(&current).enumerate() {
+        let site = &new.deployer.site;
+        let Some(old) = review.previous(position) else {
+            *spare.entry(site).or_default() += after.mounted.iter().filter(|claim| restored.contains(claim)).count();
+            continue;
         };
-        let Some(fresh) = fresh.or_else(scratch) else { continue };
-        let predecessors = match review.previous(position) {
-            Some(old) => vec![old],
-            None => removed.iter().copied().filter(|old| may_replace(review, old, new)).collect(),
-        };
-        let is_left = |claim: &Claim| !mounted.contains(claim) && !reported.contains(claim);
-        let left = predecessors.into_iter().find_map(|old| Some((old, of_old(old).mounted.into_iter().find(is_left)?)));
-        if let Some((old, (.., name))) = left {
-            let effect = format!("it starts with empty volumes, such as {fresh}");
-            let owner = old.manifest.qualified_name();
-            warnings.insert(position, format!("{effect}; the data of {owner} is left behind in claims such as {name}"));
+        let before = Claims::of(review, old, site);
+        let gained = after.mounted.iter().filter(|claim| !before.mounted.contains(claim));
+        let replaced = gained.filter(|claim| existing.contains(*claim) || restored.contains(claim)).count();
+        let left = before.mounted.iter().filter(is_left).nth(replaced);
+        findings.extend(left.map(|claim| warning(review, new, claim, "it")));
+    }
+    let has_additions = changes.iter().any(|change| change.action == Action::Add);
+    for old in review.pairing.removed(review.old) {
+        // An orphan keeps its claims, which matters only if something replaces it.
+        let ends =
+            |change: &Change| change.action == Action::Delete || change.action == Action::Orphan && has_additions;
+        for claim in of_old(old).mounted.iter().filter(is_left) {
+            if let Some(count) = spare.get_mut(claim.0).filter(|count| **count > 0) {
+                *count -= 1;
+            } else if listed(claim.0, old.manifest.qualified_name()).any(ends) {
+                findings.push(warning(review, old, claim, "any replacement"));
+                break;
+            }
         }
     }
-    warnings
+    findings
+}
+
+fn warning(review: &Review, workload: &Entry, (site, _, claim): &Claim, subject: &str) -> Finding {
+    let effect = format!("no known workload mounts that after the change, so {subject} starts with empty volumes");
+    let message = format!("its data is left behind in the claim {claim}: {effect}");
+    let severity =
+        if is_accepted(review.settings, workload.manifest, site) { Severity::Note } else { Severity::Warning };
+    workload.manifest.finding(Diagnostic::new(severity, "", message))
 }
 
 impl<'a> Claims<'a> {
@@ -97,23 +110,8 @@ impl<'a> Claims<'a> {
     }
 }
 
-/// Returns the names of a workload's `emptyDir` volumes.
-fn scratch_volumes<'a>(workload: &Entry<'a>) -> Vec<&'a str> {
-    let object = &workload.manifest.value;
-    let pod = pod_spec_path(object).and_then(|path| object.at(path)).unwrap_or(&Value::Null);
-    let volumes = list(pod, &["volumes"]).iter().filter(|volume| volume.get("emptyDir").is_some());
-    volumes.filter_map(|volume| given(volume, &["name"])).collect()
-}
-
 /// Returns whether a claim selects an existing volume, or copies its content from somewhere.
 fn has_content(claim: &Value) -> bool {
     let is_set = |key: &str| claim.at(&["spec", key]).is_some_and(|value| !value.is_null());
     ["volumeName", "selector", "dataSource", "dataSourceRef"].into_iter().any(is_set)
-}
-
-/// Returns whether an added workload may be a removed one under another name, namespace or kind.
-fn may_replace<'a>(review: &Review<'a>, old: &Entry<'a>, new: &Entry<'a>) -> bool {
-    let is_nearby = review.identity(old)[2] == review.identity(new)[2] || old.deployer.name == new.deployer.name;
-    *review.pairing.site(old.deployer) == new.deployer.site
-        && (old.manifest.name() == new.manifest.name() || old.manifest.kind() == new.manifest.kind() && is_nearby)
 }

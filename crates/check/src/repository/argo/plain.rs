@@ -17,10 +17,15 @@ impl Directory {
         let recurses = is_true(&self.source, &["directory", "recurse"]);
         let mut pending = vec![self.path.clone()];
         while let Some(directory) = pending.pop() {
-            for path in paths::children(&directory).into_iter().filter(|path| !context.excludes(path)) {
-                if path.is_dir() && !path.is_symlink() && recurses {
+            for path in paths::children(&directory) {
+                let is_entered = path.is_dir() && !path.is_symlink() && recurses;
+                let is_read = is_entered || path.is_file() && self.applies(&path);
+                if !is_read || context.omits(&path, build) {
+                    continue;
+                }
+                if is_entered {
                     pending.push(path);
-                } else if path.is_file() && !validated.contains(&*paths::canonical(&path)) && self.applies(&path) {
+                } else if !validated.contains(&*paths::canonical(&path)) {
                     report(&path, &context.names.of(&path), build);
                 }
             }

@@ -3,7 +3,7 @@
 use super::flow::{self, ClusterFact};
 use super::{Release, Values, remote};
 use crate::coverage::Gap;
-use crate::repository::Context;
+use crate::repository::{Context, standalone};
 use crate::{field, secrets, unknown};
 use object::Value;
 use runtime::internal::Semantics;
@@ -45,10 +45,12 @@ pub(super) fn unknown_input(
     facts: &BTreeSet<ClusterFact>,
 ) -> Option<(Gap, &'static str)> {
     let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| cause.contains(phrase));
-    // A chart demands a value with `required`, `fail` or its schema, or by a default of null.
+    // A chart demands a value with `required`, `fail` or its schema, or by a default of null. One that declares deployers
+    // is installed from outside, with any values.
     let demands_value = || {
         mentions(&["execution error at", "missing propert", "is required"])
             || mentions(&["got interface {}", "invalid value; expected"]) && has_null_default(chart)
+            || mentions(&["nil pointer evaluating"]) && standalone::is_generator(chart)
     };
     let is_declared = release.owner.is_some() || release.is_inferred;
     let is_deliberate = mentions(&["execution error"]);

@@ -155,3 +155,66 @@ fn a_new_failure_of_helm_is_at_least_a_warning() {
         assert_eq!(severities(&report, "set a host (release"), [severity], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_deletion_of_a_deployer_with_excluded_files_is_not_compared() {
+    for deployer in [&*with_finalizer(APPLICATION), FLUX] {
+        let files = [("a.yaml", deployer), ("apps/vars.yaml", VARIABLES), ("apps/claim.yaml", CLAIM)];
+        for (edit, expected) in [(("a.yaml", CONFIG_MAP), &["warning"][..]), (("apps/b.yaml", CONFIG_MAP), &[])] {
+            let roots = [repository(&files), repository(&[&files[..], &[edit]].concat())];
+            let excluding =
+                |root: &TempDir| Sources { exclude: vec!["claim.yaml".parse().unwrap()], ..sources(root.path()) };
+            let report = compare_sources(roots.each_ref().map(excluding));
+            assert_eq!(severities(&report, "--exclude leaves out"), expected, "{report}");
+        }
+    }
+}
+
+#[test]
+fn an_edit_to_a_deployer_of_the_checked_paths_is_not_compared() {
+    let other = APPLICATION.replace("name: shop", "name: web").replace("path: apps", "path: web");
+    let files = [("argo/shop.yaml", APPLICATION), ("argo/web.yaml", &other), ("apps/a.yaml", CLAIM)];
+    for (edit, expected) in [
+        (("argo/shop.yaml", &*APPLICATION.replace("name: shop", "name: store")), &["warning"][..]),
+        (("argo/shop.yaml", &format!("{APPLICATION}---\n{CONFIG_MAP}")), &[]),
+        (("argo/web.yaml", &other.replace("name: web", "name: wiki")), &[]),
+    ] {
+        let roots = [repository(&files), repository(&[&files[..], &[edit]].concat())];
+        let narrow = |root: &TempDir| Sources {
+            work_tree: Some(root.path().canonicalize().unwrap()),
+            ..sources(&root.path().join("apps"))
+        };
+        let report = compare_sources(roots.each_ref().map(narrow));
+        assert_eq!(severities(&report, "declared outside them"), expected, "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_has_unknown_values_while_a_chart_of_applications_cannot_be_rendered() {
+    let needy = format!("{CONFIG_MAP}data: {{ip: '{{{{ .Values.network.ip }}}}'}}");
+    let failing = format!("{APPLICATION}# {{{{ .Values.network.ip }}}}");
+    let empty = format!("{{{{ range .Values.apps }}}}\n{APPLICATION}{{{{ end }}}}");
+    for (template, has_error) in [(&*failing, false), (&empty, false), (CONFIG_MAP, true)] {
+        let root = [("root/Chart.yaml", CHART.1), ("root/values.yaml", "a: b"), ("root/templates/a.yaml", template)];
+        let files = repository(&[&root[..], &[CHART, (TEMPLATE, &needy)]].concat());
+        let read = read_repository(&Sources { reviews: false, ..sources(files.path()) });
+        let report = run(&read, None, &Settings::default()).unwrap().json(&read.coverage);
+        expect(&report, r#""severity":"error""#, has_error);
+        expect(&report, "the values that deploy the chart are unknown", !has_error);
+    }
+}
+
+#[test]
+fn the_items_of_an_encrypted_list_have_unknown_values() {
+    let list = "apiVersion: v1
+kind: List
+items: [{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {a: 'ENC[AES256_GCM,data:a]'}}]
+";
+    for (metadata, is_rejected) in [("sops: {mac: x}", false), ("", true)] {
+        let report = review(&[("a.yaml", CONFIG_MAP)], &[("b.yaml", &format!("{list}{metadata}"))]);
+        expect(&report, "illegal base64", is_rejected);
+        expect(&report, "sops", false);
+    }
+}

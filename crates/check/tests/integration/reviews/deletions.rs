@@ -294,3 +294,17 @@ fn the_first_deployer_does_not_delete_the_files_beside_it() {
     let added = [("prod/shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)];
     expect(&review(&[("prod/claim.yaml", CLAIM)], &added), "data loss", false);
 }
+
+#[test]
+fn a_push_secret_can_delete_the_secret_of_its_provider() {
+    for (policy, is_unknown) in [("Delete", true), ("None", false)] {
+        let old = format!(
+            "{{apiVersion: external-secrets.io/v1alpha1, kind: PushSecret, metadata: {{name: a}}, spec: {{
+                deletionPolicy: {policy}, refreshInterval: 1h, data: [{{match: {{remoteRef: {{remoteKey: one}}}}}}]}}}}"
+        );
+        for new in [CONFIG_MAP, &old.replace("Key: one", "Key: two")] {
+            expect(&review(&[("a.yaml", &old)], &[("a.yaml", new)]), "not compared", is_unknown);
+        }
+        expect(&review(&[("a.yaml", &old)], &[("a.yaml", &old.replace("1h", "2h"))]), "not compared", false);
+    }
+}

@@ -4,6 +4,7 @@ mod builds;
 mod coverage;
 mod deletions;
 mod generators;
+mod handovers;
 mod hooks;
 mod interim;
 mod marks;
@@ -69,8 +70,11 @@ fn compare(old: &Path, new: &Path) -> String {
 }
 
 fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
-    let [old, new] = [old, new]
-        .map(|root| Sources { skip_kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..sources(root) });
+    let skip_kinds = || kinds.iter().map(|kind| (*kind).to_owned()).collect();
+    compare_sources([old, new].map(|root| Sources { skip_kinds: skip_kinds(), ..sources(root) }))
+}
+
+fn compare_sources([old, new]: [Sources; 2]) -> String {
     let old = read_repository(&old);
     let new = read_current(&new, Some(&old));
     run(&new, Some(&old), &Settings { reviews: true, ..Settings::default() }).unwrap().json(&new.coverage)

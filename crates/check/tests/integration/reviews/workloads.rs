@@ -28,7 +28,9 @@ fn a_renamed_stateful_set_leaves_its_claims_behind() {
         (format!("{renamed}---\n{restored}"), false),
         (format!("{renamed}---\n{old}"), false),
         (old.replace("image: db", "image: next"), false),
-        (CONFIG_MAP.to_owned(), false),
+        (renamed.replace("name: orders", "name: orders, namespace: other"), true),
+        (JOB.to_owned(), true),
+        (CONFIG_MAP.to_owned(), true),
     ] {
         let report = edit(APPLICATION, &old, &new);
         assert_eq!(severities(&report, LEFT), Vec::from_iter(is_left.then_some("warning")), "{new}: {report}");
@@ -48,6 +50,17 @@ fn a_renamed_claim_is_empty_even_if_nothing_is_pruned() {
     expect(&edit(APPLICATION, &old, &new), LEFT, false);
     let scratch = old.replace("persistentVolumeClaim: {claimName: data}", "emptyDir: {}");
     expect(&edit(APPLICATION, &old, &scratch), LEFT, true);
+    expect(&edit(APPLICATION, &old, &scratch.replace("emptyDir: {}", "hostPath: {path: /a}")), LEFT, true);
+    expect(&edit(APPLICATION, &old, &format!("{CLAIM}---\n{JOB}")), LEFT, true);
+    let restored = new.replace("spec: {access", "spec: {volumeName: v, access");
+    expect(&edit(&APPLICATION.replace("true", "false"), &old, &restored), LEFT, false);
+}
+
+#[test]
+fn a_stateful_set_leaves_its_claims_in_its_previous_cluster() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &*database())];
+    expect(&review(&files, &[("shop.yaml", &APPLICATION.replace("prod", "test"))]), LEFT, true);
+    expect(&edit(&APPLICATION.replace("true", "false"), &database(), ""), LEFT, false);
 }
 
 #[test]

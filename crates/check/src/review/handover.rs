@@ -1,0 +1,43 @@
+//! Decides whether an object stays with its deployer, which for a root is not in the repository.
+//!
+//! Something applies the directory of a root, or one above it, and is assumed to prune. Its path and its settings are
+//! unknown, so an object stays with it only if that holds for all of them.
+
+use super::Review;
+use crate::input::files;
+use crate::inventory::{Deployer, Tool};
+use std::path::{Path, PathBuf};
+
+impl Review<'_> {
+    /// Returns whether `old` has no reason to prune an object that `new` applies after the change.
+    pub(super) fn keeps_deployer(&self, old: &Deployer, new: &Deployer) -> bool {
+        if old.tool != Tool::User {
+            return old.name == new.name;
+        }
+        // Input without a place in the repository, such as a pipe, stands for all that its deployer applies.
+        let has_place = new.tool != Tool::User || new.root_file.is_some();
+        let Some(root) = old.root_file.as_deref().filter(|_| has_place) else { return true };
+        let is_beside = |file: &PathBuf| file.parent() == root.parent();
+        let is_in_place = new.has_read(root)
+            || new.root_file.as_ref().is_some_and(is_beside)
+            || files::is_plain(root) && new.files.iter().any(is_beside);
+        if is_in_place || old.is_unreached() && !self.is_near_cluster_root(root) {
+            return true;
+        }
+        // A deployer fails if its path no longer exists, and one of a higher directory still has the object.
+        let is_left =
+            |directory: &&Path| !new.root_file.iter().chain(&new.files).any(|file| file.starts_with(directory));
+        root.ancestors().skip(1).take_while(is_left).last().is_some_and(|outermost| !self.has_path(outermost))
+    }
+
+    /// Returns whether a previous file lies beside or below a plain one that starts a cluster, so that one deployer may
+    /// apply both. The top of the repository has everything below it, so that is no sign.
+    fn is_near_cluster_root(&self, file: &Path) -> bool {
+        let clusters = self.old.deployers.iter().filter(|deployer| deployer.site.is_cluster);
+        let roots = clusters.filter_map(|deployer| deployer.root_file.as_deref()).filter(|root| files::is_plain(root));
+        roots.filter_map(Path::parent).any(|directory| match directory.file_name() {
+            Some(_) => file.starts_with(directory),
+            None => file.parent() == Some(directory),
+        })
+    }
+}
