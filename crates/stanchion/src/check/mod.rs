@@ -260,7 +260,7 @@ fn read_previous(
 /// Returns the finding about a path that could not be compared, and takes it from the `accepted` names.
 fn not_compared(path: &str, reason: &str, accepted: &mut Vec<String>) -> Finding {
     let is_accepted = accepted.extract_if(.., |name| name == path).count() > 0;
-    let message = format!("not compared: {reason}, or pass this path to --accept");
+    let message = format!("not compared: {reason}, or pass this name to --accept");
     Finding::in_file(if is_accepted { Severity::Note } else { Severity::Warning }, path, 0, message)
 }
 

@@ -1,6 +1,6 @@
 //! Reads a repository as it was at a Git revision.
 
-use ::check::internal::{Configuration, Inventory, Sources};
+use ::check::internal::{Configuration, Inventory, Sources, is_documentation};
 use object::{Value, yaml};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -34,6 +34,8 @@ pub struct Revision {
     pub commit: String,
     /// False if the commit is the named one only because the clone has no merge base.
     pub is_merge_base: bool,
+    /// The user's name of the revision, and its commit.
+    named: (String, String),
     /// The paths of the submodules that have changed since, and whose earlier commits are not available.
     unread: Vec<String>,
     /// The canonical top of the user's work tree.
@@ -57,7 +59,7 @@ impl Revision {
         let named = git(&top, &["rev-parse", "--verify", "--end-of-options", &format!("{revision}^{{commit}}")], None)?;
         let named = named.map_err(|_| Error::UnknownRevision(revision.to_owned()))?;
         let merge_base = git(&top, &["merge-base", &named, "HEAD"], None)?;
-        let (is_merge_base, commit) = (merge_base.is_ok(), merge_base.unwrap_or(named));
+        let (is_merge_base, commit) = (merge_base.is_ok(), merge_base.unwrap_or_else(|_| named.clone()));
 
         let directory = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
         let (copy, index) = (directory.path().canonicalize()?.join("base"), directory.path().join("index"));
@@ -72,6 +74,7 @@ impl Revision {
         Ok(Revision {
             commit: commit.chars().take(12).collect(),
             is_merge_base,
+            named: (revision.to_owned(), named),
             unread,
             top,
             copy,
@@ -92,6 +95,11 @@ impl Revision {
         found.extend(
             self.former_paths(previous, paths).iter().map(|path| (path.display().to_string(), reason.to_owned())),
         );
+        if self.is_behind(paths)? {
+            let reason =
+                "the base has later changes to the checked paths, and the merged files can delete data; merge it first";
+            found.push((self.named.0.clone(), reason.to_owned()));
+        }
         let in_copy = |path: &PathBuf| {
             Configuration::find(&self.copy.join(path.canonicalize().ok()?.strip_prefix(&self.top).ok()?))
         };
@@ -114,6 +122,15 @@ impl Revision {
             found.push((file.display().to_string(), reason));
         }
         Ok(found)
+    }
+
+    /// Returns whether the named revision has changed a checked file since the merge base, apart from documentation.
+    fn is_behind(&self, paths: &[PathBuf]) -> Result<bool, Error> {
+        let checked = Vec::from_iter(paths.iter().flat_map(|path| path.canonicalize()));
+        let arguments = ["diff", "-z", "--name-only", "--no-renames", &self.commit, &self.named.1, "--"];
+        let changed = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
+        let mut inputs = changed.split_terminator('\0').map(Path::new).filter(|file| !is_documentation(file));
+        Ok(inputs.any(|file| checked.iter().any(|path| self.top.join(file).starts_with(path))))
     }
 
     /// Returns the removed paths with manifests that the same command may have named before the change. A new path can be
@@ -241,4 +258,39 @@ fn git(directory: &Path, arguments: &[&str], index: Option<&Path>) -> Result<Res
     let output = command.output().map_err(Error::NoGit)?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end().to_owned();
     Ok(if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs git"]
+    fn only_a_later_change_to_a_checked_input_leaves_a_branch_behind() {
+        let directory = tempfile::tempdir().unwrap();
+        let top = directory.path().canonicalize().unwrap();
+        let run = |line: &str| git(&top, &Vec::from_iter(line.split(' ')), None).unwrap().unwrap();
+        let commit = |file: &str| {
+            std::fs::write(top.join(file), "").unwrap();
+            run("add -A");
+            run("-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false commit -qm a");
+            run("rev-parse HEAD")
+        };
+        run("init -q");
+        std::fs::create_dir(top.join("apps")).unwrap();
+        let first = commit("apps/a.yaml");
+        for (file, expected) in [("apps/README.md", false), ("other.yaml", false), ("apps/b.yaml", true)] {
+            let revision = Revision {
+                commit: first.clone(),
+                is_merge_base: true,
+                named: ("main".to_owned(), commit(file)),
+                unread: Vec::new(),
+                top: top.clone(),
+                copy: top.clone(),
+                _directory: tempfile::tempdir().unwrap(),
+            };
+            let found = revision.uncompared(&Inventory::default(), &[top.join("apps")], None).unwrap();
+            assert_eq!(found.iter().any(|(name, _)| name == "main"), expected, "{file}");
+        }
+    }
 }
