@@ -9,12 +9,15 @@ use crate::state::{items, text};
 use fnv::FnvHasher;
 use regex::Regex;
 use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 use std::hash::Hasher;
 
 /// The depth below which fields are not visited.
 const MAX_DEPTH: usize = 12;
 /// The key of a new map entry, and the value of a string about which nothing is known.
 const WORD: &str = "explore";
+/// The ends of the names of the fields that specify a number of instances or the size of a volume.
+const AMOUNTS: [&str; 4] = ["replicas", "size", "count", "storage"];
 /// Values for the strings whose name or format ends with one of the words.
 const STRINGS: [(&[&str], &str); 9] = [
     (&["timeout", "interval", "duration", "period", "ttl", "delay"], "90s"),
@@ -53,11 +56,15 @@ pub(crate) fn candidates(sample: &Manifest, schema: &Value, seed: u64) -> Vec<Ca
     let walk = Walk { seed };
     let root = to_json(&sample.object);
     let changes = walk.changes(&schema["properties"]["spec"], &root["spec"], &["spec".to_owned()]);
+    let mut siblings = BTreeMap::<Vec<String>, u64>::new();
+    for (path, _) in changes.iter().filter(|change| !change.is_in_sample).flat_map(|change| &change.edit) {
+        *siblings.entry(path.clone()).or_default() += 1;
+    }
     let candidates = changes.into_iter().map(|change| {
         let keys = change.leaf.iter().map(|key| if key.parse::<usize>().is_ok() { "*" } else { key });
         let field = format!("{}:{}", sample.id.kind, keys.collect::<Vec<_>>().join("."));
-        // The fields of the sample, and those near the top, are the most likely to be in use.
-        let weight = if change.is_in_sample { 1 } else { change.leaf.len().pow(2) as u64 };
+        let siblings = change.edit.as_ref().and_then(|(path, _)| siblings.get(path));
+        let weight = change.weight(siblings.copied().unwrap_or(1));
         let is_removal = matches!(change.edit, Some((_, None)));
         let rank = weight * (1 + walk.random(&format!("{field} {is_removal}")) % 1000);
         let edit = change.edit.map(|(field, value)| Edit {
@@ -71,11 +78,46 @@ pub(crate) fn candidates(sample: &Manifest, schema: &Value, seed: u64) -> Vec<Ca
     candidates.collect()
 }
 
+/// The likely extent of a change. The number is how much less often it is selected.
+#[derive(Clone, Copy)]
+enum Reach {
+    /// It turns a whole feature on or off.
+    Feature = 1,
+    /// It often adds or removes an object, or an entry that the operator has to remove again.
+    Structure = 8,
+    Setting = 64,
+}
+
+impl Reach {
+    /// Recognizes switches, counts, the sizes of volumes, and maps of strings such as labels.
+    fn of(schema: &Value, current: &Value, name: &str) -> Reach {
+        let name = name.to_lowercase();
+        match type_of(schema, current) {
+            "boolean" if name.starts_with("enable") || name.ends_with("enabled") => Reach::Feature,
+            "boolean" => Reach::Structure,
+            "object" if schema["additionalProperties"]["type"] == "string" => Reach::Structure,
+            "integer" | "number" | "string" if AMOUNTS.iter().any(|word| name.ends_with(word)) => Reach::Structure,
+            _ => Reach::Setting,
+        }
+    }
+}
+
 struct Change {
     leaf: Vec<String>,
     is_in_sample: bool,
+    reach: Reach,
     /// The path to set and its value. The path is that of the leaf, or of its highest ancestor that is absent.
     edit: Option<(Vec<String>, Option<Value>)>,
+}
+
+impl Change {
+    /// Returns how much less likely the change is to be selected than the most promising ones. `siblings` is the
+    /// number of changes that set the same absent field, such as an embedded Pod template with its hundreds of fields.
+    fn weight(&self, siblings: u64) -> u64 {
+        // The fields of the sample, and those near the top, are the most likely to be in use.
+        let distance = if self.is_in_sample { 1 } else { self.leaf.len() as u64 * siblings.isqrt() };
+        distance * self.reach as u64
+    }
 }
 
 struct Walk {
@@ -88,12 +130,13 @@ impl Walk {
         if path.len() > MAX_DEPTH {
             return Vec::new();
         }
+        let name = path.last().map_or("", String::as_str);
         let own = |value: Option<Value>| Change {
             leaf: path.to_vec(),
             is_in_sample: !current.is_null(),
+            reach: Reach::of(schema, current, name),
             edit: value.map(|value| (path.to_vec(), Some(value))),
         };
-        let name = path.last().map_or("", String::as_str);
         let effective = if current.is_null() { &schema["default"] } else { current };
         match type_of(schema, current) {
             "object" => {
@@ -138,7 +181,11 @@ impl Walk {
                 let removed = if is_last { path } else { &leaf };
                 // Any other parent has a removal of its own.
                 if !is_last || path.len() == 1 {
-                    changes.push(Change { edit: Some((removed.to_vec(), None)), leaf, is_in_sample: true });
+                    let edit = Some((removed.to_vec(), None));
+                    // Near the top, an object is a whole feature. Operators often forget that it can be absent.
+                    let is_section = current[key].is_object() && path.len() <= 2;
+                    let reach = if is_section { Reach::Structure } else { Reach::Setting };
+                    changes.push(Change { edit, leaf, is_in_sample: true, reach });
                 }
             }
         }
@@ -336,6 +383,25 @@ mod tests {
             let edits: Vec<_> = edits.map(|it| it.edit.map_or("none".to_owned(), |edit| edit.to_string())).collect();
             assert_eq!(edits.join("; "), expected, "{properties}");
         }
+    }
+
+    /// Returns for how many of 100 seeds an edit of a field with this prefix comes first.
+    fn firsts(properties: &str, spec: &str, prefix: &str) -> usize {
+        let first = |seed| generate(properties, spec, seed).into_iter().min_by_key(|it| it.rank).unwrap();
+        (0..100).filter(|seed| first(*seed).field.starts_with(prefix)).count()
+    }
+
+    #[test]
+    fn a_switch_usually_precedes_a_string() {
+        assert!(firsts("a: {type: boolean}, b: {type: string}", "{}", "Db:spec.a") > 80);
+        assert!(firsts("enabled: {type: boolean}, b: {type: boolean}", "{}", "Db:spec.enabled") > 80);
+    }
+
+    #[test]
+    fn a_large_absent_object_does_not_crowd_out_the_other_fields() {
+        let fields: Vec<_> = (0..25).map(|index| format!("f{index}x: {{type: string}}")).collect();
+        let properties = format!("a: {{type: string}}, b: {{type: object, properties: {{{}}}}}", fields.join(", "));
+        assert!(firsts(&properties, "{}", "Db:spec.a") > 15);
     }
 
     #[test]
