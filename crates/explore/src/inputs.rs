@@ -108,6 +108,8 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
     let is_edit = !actions.last().is_some_and(|action| matches!(action.step, Step::Delete(_)));
+    // Once the user has deleted everything, no data is needed any longer.
+    let is_given_up = |difference: &Symptom| fresh.is_empty() && matches!(difference, Symptom::Deleted { .. });
     // An operator may report that it cannot apply an edit to an immutable field.
     let keeps_immutable = differences.iter().any(|difference| {
         matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec") && !is_within(field, "spec.template.metadata"))
@@ -118,7 +120,10 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference, is_edit) && (keeps_immutable || !is_setback(&difference)) {
+        } else if may_be_intended(&difference, is_edit) && (keeps_immutable || !is_setback(&difference))
+            || keeps_immutable && is_builtin_status(&difference)
+            || is_given_up(&difference)
+        {
             classified.tolerated.push(difference);
         } else {
             classified.wrong.push(difference);
@@ -140,17 +145,31 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
 }
 
+/// Returns whether a difference is in a status that a built-in controller derives from other objects.
+fn is_builtin_status(difference: &Symptom) -> bool {
+    matches!(difference, Symptom::Field { object, field, .. } if !object.builtin_kind().is_empty() && is_within(field, "status"))
+}
+
 fn may_be_intended(difference: &Symptom, is_edit: bool) -> bool {
     match difference {
         // An edit may ask for new credentials.
         Symptom::Deleted { object } => is_edit && object.builtin_kind() == "Secret",
         // A deleted claim remains for as long as a Pod uses it.
         Symptom::Field { field, expected: None, .. } if *field == Object::DELETION[1..] => false,
-        // The time of a restart, as `kubectl rollout restart` leaves it.
+        // The time of an update, or of a restart as `kubectl rollout restart` leaves it.
         Symptom::Field { field, actual: Some(time), expected: None, .. }
-            if time == "\"*\"" && is_within(field, "spec.template.metadata.annotations") =>
+            if time == "\"*\""
+                && (is_within(field, "spec.template.metadata.annotations")
+                    || is_within(field, "metadata.annotations")) =>
         {
             true
+        }
+        // A rollout can stay stuck on a Pod of a version that the user has already replaced.
+        Symptom::Field { object, field, actual, expected }
+            if object.is_workload() && field == "status.readyReplicas" =>
+        {
+            let ready = |count: &Option<String>| count.as_deref().and_then(|text| text.parse::<u64>().ok());
+            ready(actual) > ready(expected)
         }
         Symptom::Count { object, actual, expected } if actual > expected => RETAINED.contains(&object.builtin_kind()),
         Symptom::Count { object, .. } => object.builtin_kind() == "Job",
@@ -248,6 +267,7 @@ mod tests {
             ("a1 a2", vec![Symptom::Deleted { object: id("PersistentVolumeClaim") }], 1),
             ("a1 a2", vec![Symptom::Deleted { object: id("Secret") }], 0),
             ("a1 b1 -a1", vec![Symptom::Deleted { object: id("Secret") }], 1),
+            ("a1 -a1", vec![Symptom::Deleted { object: id("PersistentVolumeClaim") }], 0),
             ("a1 -a1 a1", vec![count("Secret", 0, 1)], 1),
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),
@@ -258,6 +278,45 @@ mod tests {
             ("a1 a3", vec![field("Db", "spec.size")], 0),
         ] {
             assert_eq!(classify(&steps(given), differences.clone()).wrong.len(), wrong, "{given}: {differences:?}");
+        }
+    }
+
+    #[test]
+    fn the_time_of_an_update_may_remain_in_an_annotation() {
+        for (field, value, wrong) in
+            [("metadata.annotations.updated", "*", 0), ("metadata.annotations.tier", "a", 1), ("data.updated", "*", 1)]
+        {
+            let object = Id::of(&serde_json::json!({"kind": "ConfigMap"}));
+            let extra =
+                Symptom::Field { object, field: field.into(), actual: Some(format!("{value:?}")), expected: None };
+            assert_eq!(classify(&steps("a1 a2"), vec![extra]).wrong.len(), wrong, "{field}");
+        }
+    }
+
+    #[test]
+    fn a_builtin_condition_may_follow_from_an_immutable_field() {
+        let field = |kind: &str, field: &str| Symptom::Field {
+            object: Id::of(&serde_json::json!({"kind": kind})),
+            field: field.to_owned(),
+            actual: Some("1".to_owned()),
+            expected: Some("2".to_owned()),
+        };
+        let condition = field("PodDisruptionBudget", "status.conditions.DisruptionAllowed");
+        let template = field("StatefulSet", "spec.volumeClaimTemplates.0.spec.volumeName");
+        assert_eq!(classify(&steps("a1 a2"), vec![condition.clone()]).wrong.len(), 1);
+        assert!(classify(&steps("a1 a2"), vec![condition, template]).wrong.is_empty());
+    }
+
+    #[test]
+    fn a_workload_must_have_as_many_ready_pods_as_in_a_new_cluster() {
+        for (actual, expected, wrong) in [(None, Some("1"), 1), (Some("9"), Some("10"), 1), (Some("2"), None, 0)] {
+            let difference = Symptom::Field {
+                object: Id::of(&serde_json::json!({"kind": "StatefulSet"})),
+                field: "status.readyReplicas".to_owned(),
+                actual: actual.map(str::to_owned),
+                expected: expected.map(str::to_owned),
+            };
+            assert_eq!(classify(&steps("a1 a2 a1"), vec![difference]).wrong.len(), wrong, "{actual:?}");
         }
     }
 

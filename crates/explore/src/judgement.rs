@@ -68,6 +68,7 @@ impl Transition<'_> {
                 _ if strictness == Strictness::Lenient && baseline.may_be_harmless(&difference, steps, after) => {
                     Weight::Hint
                 }
+                _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
                 Some(fault) if !losses.includes(&difference) => weigh(fault, &difference),
                 _ => Weight::Harm,
             };
@@ -79,6 +80,17 @@ impl Transition<'_> {
         }
         Symptom::sort(&mut judgement.symptoms);
         judgement
+    }
+
+    /// Returns whether a missing object is a leftover in the references: it is deleted with the last custom resource,
+    /// and comes back, as a claim does while its StatefulSet still exists.
+    fn lacks_leftover(&self, difference: &Symptom) -> bool {
+        let Symptom::Count { object, actual, expected } = difference else { return false };
+        let has_resource = |state: &Checkpoint| state.objects.iter().any(|other| other.id.builtin_kind().is_empty());
+        actual < expected
+            && has_resource(self.before)
+            && !has_resource(self.after)
+            && self.baseline.deletes(object, &self.steps)
     }
 
     /// Returns whether a fault can give a correct operator a reason to stop the Pods of a workload.
@@ -222,6 +234,22 @@ mod tests {
         ] {
             let [reference, actual] = [reference, actual].map(|text| text.replace('@', "Deployment:spec.replicas="));
             assert_eq!(weight(&reference, &actual, fault, Strictness::Strict), expected, "{reference}: {actual}");
+        }
+    }
+
+    #[test]
+    fn a_claim_that_returns_after_the_last_resource_is_deleted_may_be_missing() {
+        let claim = "PersistentVolumeClaim:spec.v=1";
+        for (remaining, is_deleted, expected) in [("", true, 0), ("", false, 1), ("Db:spec.v=1", true, 1)] {
+            let mut reference = run(&format!("Db:spec.v=1 {claim} > {claim} {remaining}"), 1);
+            if is_deleted {
+                reference[1].deleted = run(claim, 1).remove(0).objects;
+            }
+            let baseline = &Baseline::new(&[&reference], None);
+            let (before, after) = (&reference[0], &run(&format!("> {remaining}"), 1)[1]);
+            let transition = Transition { baseline, steps: 1..2, before, after, deleted_child: None };
+            let symptoms = transition.judge(Some(&Fault::Downtime {}), Strictness::Strict).symptoms;
+            assert_eq!(symptoms.len(), expected, "{remaining} {is_deleted}");
         }
     }
 

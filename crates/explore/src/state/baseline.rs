@@ -153,6 +153,11 @@ impl Baseline {
             && !during().any(|view| view.stopped.contains(workload) || view.renewed.contains_key(&template))
     }
 
+    /// Returns whether every reference deletes an object during `steps`, even if it comes back.
+    pub fn deletes(&self, object: &Id, steps: &Range<usize>) -> bool {
+        self.runs.iter().all(|run| run[steps.clone()].iter().any(|view| view.deleted.contains(object)))
+    }
+
     /// Finds the objects that were deleted at rest, except for those of the operator's first start.
     pub fn removed(&self, after: &Checkpoint) -> Vec<Symptom> {
         let aliases = self.names.aliases(after.mentioned());
