@@ -39,6 +39,8 @@ def reconcile(database: Json) -> None:
         database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
         send("PUT", f"{DATABASES}/{name}", database)
         return
+    if "exits-on-switch" in BUGS and any(value is True for value in database["spec"].values()):
+        raise SystemExit(3)
     if "external" in BUGS:
         report_external_work(database)
         return

@@ -188,6 +188,29 @@ def test_a_generated_edit_finds_a_setting_that_cannot_be_removed(work: Path) -> 
     explore(work, 0, "--replay", finding["replay"], "--operator=./settings.py once")
 
 
+def with_switches(work: Path, *names: str) -> str:
+    """Returns the flag for a CRD that also has some boolean fields, and requires the replicas."""
+    fields = "".join(f"{name}: {{type: boolean}}, " for name in names)
+    text = (HERE / "crd.yaml").read_text().replace("properties: {replicas: ", f"required: [replicas], properties: {{{fields}replicas: ")
+    (work / "crd.yaml").write_text(text)
+    return f"--setup={work}/crd.yaml"
+
+
+def test_an_exit_after_each_edited_field_is_its_own_finding(work: Path) -> None:
+    arguments = [with_switches(work, "backup", "tls"), "--operator=./settings.py once exits-on-switch", "--edits=3", "small.yaml", "-ojson"]
+    findings = json.loads(explore(work, 1, *arguments).stdout)["findings"]
+    edits = sorted(line.split("(with ")[1] for finding in findings for line in finding["history"] if "(with " in line)
+    assert edits == ["spec.backup=true)", "spec.tls=true)"], findings
+
+
+def test_an_edit_that_adds_an_object_gets_stale_restarts_although_another_comes_first(work: Path) -> None:
+    # With this seed, the switch is the first effective edit.
+    arguments = [with_switches(work, "debug"), "--operator=./databases.py trusts-cache", "--edits=2", "--seed=9", "small.yaml", "-ojson"]
+    [finding] = json.loads(explore(work, 1, *arguments).stdout)["findings"]
+    expect(finding["summary"], "PersistentVolumeClaim default/db-1 is deleted")
+    expect(" ".join(finding["history"]), "with spec.replicas=2", "older view")
+
+
 def explore_project(work: Path, code: int, samples: dict[str, str], *arguments: str) -> subprocess.CompletedProcess[str]:
     """Explores a project whose default kustomization leaves out the CRD."""
     files = {

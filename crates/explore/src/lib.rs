@@ -4,8 +4,9 @@
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `evidence`, `plan`, `run`, `judgement`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `tool`,
-//! `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`. This crate is internal.
+//! `evidence`, `priority`, `plan`, `run`, `judgement`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`,
+//! `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`. This crate is
+//! internal.
 
 mod checks;
 mod edit;
@@ -17,6 +18,7 @@ mod invariant;
 mod judgement;
 mod perturbation;
 mod plan;
+mod priority;
 mod project;
 mod reference;
 mod replay;

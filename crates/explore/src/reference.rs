@@ -2,7 +2,7 @@
 
 use crate::Error;
 use crate::evidence::halted;
-use crate::perturbation::Perturbation;
+use crate::perturbation::{Fault, Perturbation};
 use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Id, Losses, Object, Symptom, text};
@@ -10,8 +10,24 @@ use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// The perturbations that a sequence gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Faults {
+    All,
+    /// Only crashes and stale restarts between complete steps. Another sequence tests the handling of errors.
+    Restarts,
+}
+
+impl Faults {
+    pub fn includes(self, perturbation: &Perturbation) -> bool {
+        let is_restart = matches!(perturbation.fault, Fault::Crash { .. } | Fault::StaleRestart { .. });
+        self == Faults::All || is_restart && !perturbation.early_step
+    }
+}
+
 pub(crate) struct Reference {
     pub sequence: Sequence,
+    pub faults: Faults,
     /// At least one complete run.
     pub runs: RwLock<Vec<Recording>>,
     /// For each step, a run of its `alternative`, once one was needed.
@@ -21,7 +37,11 @@ pub(crate) struct Reference {
 impl Reference {
     pub fn new(sequence: Sequence, runs: Vec<Recording>) -> Reference {
         let alternatives = sequence.actions.iter().map(|_| Mutex::default()).collect();
-        Reference { sequence, runs: RwLock::new(runs), alternatives }
+        Reference { sequence, faults: Faults::All, runs: RwLock::new(runs), alternatives }
+    }
+
+    pub fn with_faults(self, faults: Faults) -> Reference {
+        Reference { faults, ..self }
     }
 
     /// Returns the number of steps before the first command that changes an object. Up to there, the manifests
@@ -157,6 +177,13 @@ pub(crate) fn common_children(runs: &[Recording]) -> BTreeMap<String, usize> {
         all.into_iter().filter_map(|(kind, count)| Some((kind.clone(), count.min(*next.get(&kind)?)))).collect()
     });
     common.unwrap_or_default()
+}
+
+/// Returns the objects that a step of a run has created or deleted, each with whether it was created.
+pub(crate) fn turnover(run: &Recording, step: usize) -> BTreeSet<(Id, bool)> {
+    let Some(state) = run.checkpoints.get(step) else { return BTreeSet::new() };
+    let created = state.created.iter().map(|object| (object.stable_id(), true));
+    created.chain(state.deleted.iter().map(|object| (object.stable_id(), false))).collect()
 }
 
 /// Returns the losses of data in one step of a run.

@@ -81,13 +81,30 @@ impl Replay {
         Ok(())
     }
 
+    /// Returns whether the same harm after a fault in `actions` probably needs the same fix.
+    pub(crate) fn is_related(&self, actions: &[Action], fault: &Fault) -> bool {
+        match self.perturbation.as_ref().map(|perturbation| &perturbation.fault) {
+            // A view from before another edit leads the operator into other code.
+            Some(Fault::StaleRestart { .. }) if !self.edits_same_fields(actions) => false,
+            Some(own) => own.is_related(fault),
+            None => self.is_part_of(actions),
+        }
+    }
+
     /// Returns whether `actions` include its steps in order, with the same edits. Shrinking may have removed others.
-    pub(crate) fn is_part_of(&self, actions: &[Action]) -> bool {
+    fn is_part_of(&self, actions: &[Action]) -> bool {
         let mut actions = actions.iter();
         (1..).zip(&self.scenario.steps).all(|(number, step)| {
             let edit = self.edits.iter().find(|edited| edited.step == number).map(|edited| &edited.edit);
             actions.any(|action| action.step == *step && action.edit.as_ref() == edit)
         })
+    }
+
+    /// Returns whether `actions` edit the same fields as its steps, with any values.
+    pub(crate) fn edits_same_fields(&self, actions: &[Action]) -> bool {
+        let own = self.edits.iter().map(|edited| (&edited.edit.kind, &edited.edit.field));
+        let other = actions.iter().flat_map(|action| &action.edit).map(|edit| (&edit.kind, &edit.field));
+        own.eq(other)
     }
 
     /// Reads and validates a file.
@@ -153,6 +170,19 @@ mod tests {
         for (names, expected) in [("aA", true), ("baAa", true), ("a", false), ("aa", false), ("Aa", false)] {
             assert_eq!(replay.is_part_of(&actions(names)), expected, "{names}");
         }
+    }
+
+    #[test]
+    fn stale_restarts_are_related_only_after_edits_of_the_same_field() {
+        let fault = Fault::StaleRestart { resource: None, from: 2, before: None };
+        let perturbation = Some(Perturbation { step: 2, fault: fault.clone(), early_step: false });
+        let replay = Replay { perturbation, ..Replay::parse(SECOND.as_bytes()).unwrap() };
+        let own = replay.edits[0].edit.clone();
+        let is_related =
+            |edit| replay.is_related(&[Action { edit, ..Action::new("a".parse().unwrap(), Vec::new()) }], &fault);
+        assert!(is_related(Some(Edit { value: None, ..own.clone() })));
+        assert!(!is_related(Some(Edit { field: vec!["spec".into()], ..own })));
+        assert!(!is_related(None));
     }
 
     #[test]

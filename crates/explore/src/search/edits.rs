@@ -2,10 +2,13 @@
 
 use super::history::{Comparison, Failure, History, SAMPLES};
 use crate::generate::{self, Candidate};
+use crate::reference::{self, Faults};
+use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::Symptom;
+use crate::state::{Id, Symptom};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, inputs};
+use std::collections::BTreeSet;
 
 /// How often edits are selected. Each further round replaces those that were rejected, which have tested nothing.
 const ROUNDS: usize = 3;
@@ -17,9 +20,22 @@ struct Case {
     candidate: Candidate,
 }
 
+/// The result of an edit and its revert.
+struct Tried {
+    coverage: Coverage,
+    /// For each of the two steps up to the first that is not known to be right, the objects that it creates or deletes.
+    turnover: Vec<BTreeSet<(Id, bool)>>,
+}
+
+impl From<Coverage> for Tried {
+    fn from(coverage: Coverage) -> Tried {
+        Tried { coverage, turnover: Vec::new() }
+    }
+}
+
 impl History<'_> {
-    /// Tries the selected edits. Returns a sequence that ends with the first edit that the operator has applied.
-    pub fn try_edits(&self) -> Result<Option<Sequence>, Error> {
+    /// Tries the selected edits. Returns the sequences of edits that get faults.
+    pub fn try_edits(&self) -> Result<Vec<(Sequence, Faults)>, Error> {
         let search = self.search;
         let mut cases = self.cases();
         for Case { candidate, .. } in &cases {
@@ -32,26 +48,49 @@ impl History<'_> {
                 "no edit was generated, because no step applies a custom resource whose spec has fields".to_owned(),
             );
         }
-        let mut results: Vec<Coverage> = Vec::new();
+        let mut tried: Vec<Tried> = Vec::new();
         for _ in 0..ROUNDS {
-            let counted = results.iter().filter(|it| **it != Coverage::Rejected).count();
-            let remaining = &cases[results.len()..];
+            let counted = tried.iter().filter(|it| it.coverage != Coverage::Rejected).count();
+            let remaining = &cases[tried.len()..];
             let round = &remaining[..remaining.len().min(search.checks.edits - counted)];
-            results.extend(search.in_parallel(round, |case| {
-                let coverage = if self.is_late() { Coverage::Untried } else { self.try_edit(case)? };
-                self.cover(&case.candidate, coverage);
-                Ok(coverage)
+            tried.extend(search.in_parallel(round, |case| {
+                let result = if self.is_late() { Coverage::Untried.into() } else { self.try_edit(case)? };
+                self.cover(&case.candidate, result.coverage);
+                Ok(result)
             })?);
         }
+        let results: Vec<Coverage> = tried.iter().map(|result| result.coverage).collect();
         if !results.is_empty() && results.iter().all(|result| *result == Coverage::Rejected) {
             search.warn("the server rejected every selected edit, so none was tested".to_owned());
         }
         if let Some(doubt) = edit_shortfall(&results) {
             search.outcome.lock().doubt(doubt, &search.checks.accept);
         }
-        let applied = cases.iter().zip(results).find(|(_, coverage)| *coverage == Coverage::Applied);
-        let actions = applied.map(|(case, _)| self.steps(case)).transpose()?;
-        Ok(actions.map(|actions| Sequence { first_new: actions.len(), actions }))
+        self.sequences(&cases, &tried)
+    }
+
+    /// Selects the first effective edit for all faults. Each edit that creates or deletes another object than the
+    /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data.
+    fn sequences(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<(Sequence, Faults)>, Error> {
+        let first = tried.iter().position(|result| result.coverage == Coverage::Applied);
+        let mut covered = BTreeSet::new();
+        let mut sequences = Vec::new();
+        for (index, (case, result)) in cases.iter().zip(tried).enumerate() {
+            let known = covered.len();
+            covered.extend(result.turnover.iter().flatten());
+            let is_new = covered.len() > known;
+            if !is_new && Some(index) != first {
+                continue;
+            }
+            let mut actions = self.steps(case)?;
+            let first_new = actions.len();
+            if is_new && result.turnover.len() > 1 {
+                actions.push(actions[case.sample].clone());
+            }
+            let faults = if Some(index) == first { Faults::All } else { Faults::Restarts };
+            sequences.push((Sequence { actions, first_new }, faults));
+        }
+        Ok(sequences)
     }
 
     /// Returns the edits of each custom resource, in the first step that applies it.
@@ -84,44 +123,56 @@ impl History<'_> {
         Ok(actions)
     }
 
-    fn try_edit(&self, case: &Case) -> Result<Coverage, Error> {
+    fn try_edit(&self, case: &Case) -> Result<Tried, Error> {
         let mut actions = self.steps(case)?;
-        let edit_step = actions.len();
         actions.push(actions[case.sample].clone());
         let run = self.run(&actions)?;
+        let (coverage, right_steps) = self.judge_edit(case, &actions, &run)?;
+        let steps = (actions.len() - 1..).take(right_steps);
+        Ok(Tried { coverage, turnover: steps.map(|step| reference::turnover(&run, step)).collect() })
+    }
+
+    /// Judges a run that ends with an edit and its revert. Also returns how many of the two are right, in order.
+    fn judge_edit(&self, case: &Case, actions: &[Action], run: &Recording) -> Result<(Coverage, usize), Error> {
+        let edit_step = actions.len() - 1;
         // A run that fails has no checkpoint for its last step.
         let completed = run.checkpoints.len();
         match run.symptoms.first() {
-            Some(symptom) if symptom.is_rejected_step() && completed == edit_step => return Ok(Coverage::Rejected),
+            Some(symptom) if symptom.is_rejected_step() && completed == edit_step => {
+                return Ok((Coverage::Rejected, 0));
+            }
             // A rule can allow an edit, and forbid its revert.
             Some(symptom) if symptom.is_rejected_step() && completed > edit_step => {
                 self.search.outcome.lock().hints.insert(format!("`{}` cannot be reverted", actions[edit_step - 1]));
             }
-            Some(symptom) => return self.judge_failure(&actions[..completed], symptom),
+            Some(symptom) => return Ok((self.judge_failure(&actions[..completed], symptom)?, 0)),
             None => {}
         }
         let has_effect =
             inputs::has_effect(&actions[edit_step - 1], &run.checkpoints[edit_step - 1], &run.checkpoints[edit_step]);
         let mut coverage = if has_effect { Coverage::Applied } else { Coverage::NoEffect };
+        let mut right_steps = 0;
         for step in edit_step..completed {
             let shared = run.activities.get(step - 1);
             self.search.note_rejections(&actions[..step], &run.activities[step].unresolved, shared);
             // The revert is compared with the states of the references, which costs no further run.
             if step == edit_step && self.is_late() {
-                return Ok(Coverage::Untried);
+                return Ok((Coverage::Untried, 0));
             }
-            match self.compare(&actions[..step], &run, SAMPLES)? {
+            match self.compare(&actions[..step], run, SAMPLES)? {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
-                    Some(symptom) if self.confirm(&actions[..step], symptom)? => return Ok(Coverage::Finding),
+                    Some(symptom) if self.confirm(&actions[..step], symptom)? => {
+                        return Ok((Coverage::Finding, right_steps));
+                    }
                     Some(_) => coverage = Coverage::Inconclusive,
-                    None => self.hint(&actions[..step], &run, &tolerated),
+                    None => self.hint(&actions[..step], run, &tolerated),
                 },
                 Comparison::Impossible(Failure { symptoms, unresolved }) => {
                     match symptoms.first().filter(|it| !it.is_rejected_step()) {
                         Some(symptom) => {
                             let mut direct = actions[..edit_step - 1].to_vec();
                             direct[case.sample] = actions[step - 1].clone();
-                            return self.judge_failure(&direct, symptom);
+                            return Ok((self.judge_failure(&direct, symptom)?, 0));
                         }
                         // The revert must still repair what the edit has broken.
                         None => {
@@ -131,8 +182,9 @@ impl History<'_> {
                     }
                 }
             }
+            right_steps += usize::from(coverage != Coverage::Inconclusive);
         }
-        Ok(coverage)
+        Ok((coverage, right_steps))
     }
 
     fn judge_failure(&self, actions: &[Action], symptom: &Symptom) -> Result<Coverage, Error> {

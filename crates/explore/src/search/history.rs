@@ -295,7 +295,13 @@ impl<'a> History<'a> {
     fn add_to_finding(&self, actions: &[Action], symptom: &Symptom) -> bool {
         let mut outcome = self.search.outcome.lock();
         let mut findings = outcome.report.findings.iter_mut();
-        let finding = findings.find(|it| it.symptoms.first().is_some_and(|first| first.is_same_harm(symptom)));
+        // An exit names no object, so only the edited field shows whether it has the same cause. An exit that needs no
+        // edit explains every other one.
+        let is_exit = matches!(symptom, Symptom::Exited { .. });
+        let finding = findings.find(|finding| {
+            finding.symptoms.first().is_some_and(|first| first.is_same_harm(symptom))
+                && (!is_exit || finding.replay.edits.is_empty() || finding.replay.edits_same_fields(actions))
+        });
         finding.map(|it| it.also_if.push(format!("the steps are `{}`", Sequence::describe(actions)))).is_some()
     }
 

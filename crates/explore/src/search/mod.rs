@@ -9,6 +9,7 @@ use crate::inputs;
 use crate::invariant::Invariant;
 use crate::perturbation::{Fault, Perturbation};
 use crate::plan::plan;
+use crate::priority::{self, Planned};
 use crate::project::{self, Project};
 use crate::reference::{self, Reference, stuck_deletions};
 use crate::report::{missing_crds, unusable};
@@ -222,7 +223,7 @@ impl Search<'_> {
         let mut history = History::new(self, &references[0]);
         let wrong_steps = self.in_parallel(references, |reference| history.check(reference))?;
         history.deadline = self.half_time();
-        let edited = if self.checks.edits > 0 { history.try_edits()? } else { None };
+        let edited = if self.checks.edits > 0 { history.try_edits()? } else { Vec::new() };
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
             // A fault that repairs the wrong state would be blamed for the difference.
             if let Some(step) = step.filter(|_| !matches!(self.options.scope, Scope::Replay(_))) {
@@ -233,8 +234,12 @@ impl Search<'_> {
                 reference.cut_at(step);
             }
         }
-        if let Some(sequence) = edited {
-            references.extend(self.reference(sequence)?);
+        // The runs of one reference are parallel already.
+        for batch in edited.chunks((self.jobs() / REFERENCES).max(1)) {
+            let recorded = self.in_parallel(batch, |(sequence, faults)| {
+                Ok(self.reference(sequence.clone())?.map(|reference| reference.with_faults(*faults)))
+            })?;
+            references.extend(recorded.into_iter().flatten());
         }
         self.perturb_all(references)
     }
@@ -339,8 +344,17 @@ impl Search<'_> {
         for reference in references {
             let new = plan(&reference.runs.read(), self.checks)
                 .into_iter()
-                .filter(|(_, it)| it.last_step() >= reference.sequence.first_new);
+                .filter(|(_, it)| it.last_step() >= reference.sequence.first_new && reference.faults.includes(it));
             planned.extend(new.map(|(rank, perturbation)| (rank, reference, perturbation)));
+        }
+        if self.checks.edits > 0 {
+            let cases = planned.iter().map(|(rank, reference, perturbation)| Planned {
+                rank: *rank,
+                actions: &reference.sequence.actions,
+                perturbation,
+            });
+            let ranks = priority::ranks(&cases.collect::<Vec<_>>());
+            planned.iter_mut().zip(ranks).for_each(|((rank, ..), new)| *rank = new);
         }
         planned.sort_by_key(|(rank, ..)| *rank);
         let mut planned: Vec<_> = planned.into_iter().map(|(_, reference, it)| (reference, it)).collect();
@@ -532,10 +546,6 @@ fn group<'r>(
     symptom: &Symptom,
 ) -> Option<&'r mut Finding> {
     report.findings.iter_mut().find(|finding| {
-        let is_related = match &finding.replay.perturbation {
-            Some(other) => other.fault.is_related(&perturbation.fault),
-            None => finding.replay.is_part_of(actions),
-        };
-        is_related && symptom.is_explained_by(&finding.symptoms)
+        finding.replay.is_related(actions, &perturbation.fault) && symptom.is_explained_by(&finding.symptoms)
     })
 }

@@ -1,0 +1,104 @@
+//! Orders the perturbations of an exploration with generated edits, which plans far more than `--time` allows.
+
+use crate::perturbation::{Fault, Perturbation};
+use crate::plan::Rank;
+use crate::scenario::Action;
+use std::collections::BTreeMap;
+
+/// How far a perturbation is postponed for each earlier one that probably tests the same code.
+const REPETITION: Rank = 2;
+
+/// A perturbation of some steps, with the rank that its plan gives it.
+pub(crate) struct Planned<'a> {
+    pub rank: Rank,
+    pub actions: &'a [Action],
+    pub perturbation: &'a Perturbation,
+}
+
+/// Returns a new rank for each perturbation, so that every case is tried once before any is tried in another variant.
+pub(crate) fn ranks(planned: &[Planned<'_>]) -> Vec<Rank> {
+    let mut ranks: Vec<Rank> = planned.iter().map(first_rank).collect();
+    let mut order: Vec<usize> = (0..planned.len()).collect();
+    order.sort_by_key(|index| ranks[*index]);
+    let mut repetitions = BTreeMap::<String, usize>::new();
+    for index in order {
+        let earlier = repetitions.entry(case(&planned[index])).or_default();
+        ranks[index] += *earlier * REPETITION;
+        *earlier += 1;
+    }
+    ranks
+}
+
+/// Returns the rank of a perturbation that is the first of its case.
+fn first_rank(planned: &Planned<'_>) -> Rank {
+    let Perturbation { step, fault, early_step } = planned.perturbation;
+    let is_edit = |step: usize| planned.actions.get(step.wrapping_sub(1)).is_some_and(|action| action.edit.is_some());
+    match fault {
+        // The operator sees the manifest from before the edit, and the objects that the edit has added.
+        Fault::StaleRestart { from, before: None, .. } if is_edit(*from) => 0,
+        Fault::Crash { write } if *step > 0 && !early_step => match (write.verb.as_str(), write.resource.as_str()) {
+            // A deleted object cannot be read again, and generated values such as a key and its certificate must match.
+            ("delete", _) | ("create", "secrets") => 0,
+            ("create", _) => 1,
+            _ => planned.rank + 2,
+        },
+        Fault::StaleRestart { .. } => planned.rank,
+        _ => planned.rank + 2,
+    }
+}
+
+/// Returns a text that is equal for the perturbations that probably test the same code.
+fn case(planned: &Planned<'_>) -> String {
+    let Perturbation { step, fault, early_step } = planned.perturbation;
+    let action = |step: usize| {
+        let steps = planned.actions.iter().take(step).rev().take(2);
+        steps.map(Action::to_string).collect::<Vec<_>>().join(" ")
+    };
+    match fault {
+        Fault::StaleRestart { from, before, .. } => format!("stale {} {}", action(*from), before.is_some()),
+        // The replicas of an object differ only in their numbers.
+        _ if fault.trigger().is_some() || matches!(fault, Fault::FailedRead { .. } | Fault::DeletedChild { .. }) => {
+            format!("{fault:?} {early_step}").replace(|c: char| c.is_ascii_digit(), "")
+        }
+        _ => format!("{fault:?} {early_step} {}", action(*step)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::edit::Edit;
+    use crate::perturbation::Point;
+
+    /// Returns the new ranks of faults in a sample, its edit and the revert. Each has its step and its planned rank.
+    fn reranked(faults: Vec<(usize, Rank, Fault)>) -> Vec<Rank> {
+        let sample = Action::new("sample".parse().unwrap(), Vec::new());
+        let edit = Edit { kind: String::new(), name: String::new(), field: vec!["spec".into()], value: None };
+        let actions = [sample.clone(), Action { edit: Some(edit), ..sample.clone() }, sample];
+        let perturbations =
+            faults.into_iter().map(|(step, rank, fault)| (rank, Perturbation { step, fault, early_step: false }));
+        let perturbations: Vec<_> = perturbations.collect();
+        let planned =
+            perturbations.iter().map(|(rank, perturbation)| Planned { rank: *rank, actions: &actions, perturbation });
+        ranks(&planned.collect::<Vec<_>>())
+    }
+
+    fn crash(object: &str) -> Fault {
+        let object = Some(object.to_owned());
+        Fault::Crash { write: Point { verb: "create".into(), resource: "secrets".into(), object, nth: 1 } }
+    }
+
+    #[test]
+    fn each_object_gets_a_crash_before_any_gets_a_second_one() {
+        let faults = vec![(1, 0, crash("db-0")), (1, 1, crash("db-1")), (1, 2, crash("tls")), (3, 0, crash("tls"))];
+        assert_eq!(reranked(faults), [0, 2, 0, 2]);
+    }
+
+    #[test]
+    fn one_view_from_before_an_edit_comes_first() {
+        let stale = |from, resource: Option<&str>| {
+            (from, 2, Fault::StaleRestart { resource: resource.map(str::to_owned), from, before: None })
+        };
+        assert_eq!(reranked(vec![stale(1, None), stale(2, Some("databases")), stale(2, None)]), [2, 0, 2]);
+    }
+}
