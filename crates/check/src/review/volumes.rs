@@ -4,7 +4,7 @@ use super::{Action, Change, Review, is_accepted};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::pod_spec_path;
 use crate::inventory::{Entry, Site};
-use crate::repository::fields::{given, list};
+use crate::repository::fields::{given, list, text};
 use object::Value;
 use std::collections::{HashMap, HashSet};
 
@@ -16,14 +16,26 @@ type Claim<'a> = (&'a Site, &'a str, String);
 struct Claims<'a> {
     /// The claims that it creates, each with its manifest or template.
     defined: Vec<(Claim<'a>, &'a Value)>,
+    /// The claims among its volumes.
     mounted: Vec<Claim<'a>>,
+    /// Those of them that no container names. A webhook or an operator may add one that does.
+    unnamed: Vec<Claim<'a>>,
 }
 
-/// Returns a warning for each workload with a claim that nothing mounts after the change, unless a claim with content takes
-/// its place. The losses among `changes` have their own warnings.
+/// Returns a warning for each workload with a claim that nothing mounts after the change, or that it swaps for an empty one,
+/// unless a claim with content takes its place. The losses among `changes` have their own warnings.
 pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Finding> {
     let of_old = |old: &Entry<'a>| Claims::of(review, old, review.pairing.site(old.deployer));
-    let current = Vec::from_iter(review.new.entries.iter().map(|new| Claims::of(review, new, &new.deployer.site)));
+    let of_new = |(position, new): (usize, &Entry<'a>)| {
+        let mut claims = Claims::of(review, new, &new.deployer.site);
+        // A container can stop mounting a volume that stays in the Pod.
+        let before =
+            review.previous(position).map(|old| Claims::of(review, old, &new.deployer.site)).unwrap_or_default();
+        let was_named = |claim: &Claim| before.mounted.contains(claim) && !before.unnamed.contains(claim);
+        claims.mounted.retain(|claim| !claims.unnamed.contains(claim) || !was_named(claim));
+        claims
+    };
+    let current = Vec::from_iter(review.new.entries.iter().enumerate().map(of_new));
     let mounted: HashSet<&Claim> = current.iter().flat_map(|claims| &claims.mounted).collect();
     let listed =
         |site: &'a Site, name: String| changes.iter().filter(move |it| it.object == name && it.cluster == site.name);
@@ -57,12 +69,17 @@ pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Find
         };
         let before = Claims::of(review, old, site);
         let gained = after.mounted.iter().filter(|claim| !before.mounted.contains(claim));
-        let replaced = gained.filter(|claim| existing.contains(*claim) || restored.contains(claim)).count();
-        let left = before.mounted.iter().filter(is_left).nth(replaced);
+        let (filled, empty): (Vec<_>, Vec<_>) =
+            gained.partition(|claim| existing.contains(*claim) || restored.contains(claim));
+        // Another workload, such as a backup, may still mount the previous claim.
+        let is_swapped =
+            |claim: &Claim| !empty.is_empty() && !after.mounted.contains(claim) && !reported.contains(claim);
+        let left = before.mounted.iter().filter(|claim| is_left(claim) || is_swapped(claim)).nth(filled.len());
         findings.extend(left.map(|claim| warning(review, new, claim, "it")));
     }
     let has_additions = changes.iter().any(|change| change.action == Action::Add);
-    for old in review.pairing.removed(review.old) {
+    // A Job has usually finished, so its removal changes no mount.
+    for old in review.pairing.removed(review.old).into_iter().filter(|old| old.manifest.kind() != "Job") {
         // An orphan keeps its claims, which matters only if something replaces it.
         let ends =
             |change: &Change| change.action == Action::Delete || change.action == Action::Orphan && has_additions;
@@ -79,8 +96,7 @@ pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Find
 }
 
 fn warning(review: &Review, workload: &Entry, (site, _, claim): &Claim, subject: &str) -> Finding {
-    let effect = format!("no known workload mounts that after the change, so {subject} starts with empty volumes");
-    let message = format!("its data is left behind in the claim {claim}: {effect}");
+    let message = format!("its data is left behind in the claim {claim}, so {subject} starts with empty volumes");
     let severity =
         if is_accepted(review.settings, workload.manifest, site) { Severity::Note } else { Severity::Warning };
     workload.manifest.finding(Diagnostic::new(severity, "", message))
@@ -98,14 +114,25 @@ impl<'a> Claims<'a> {
             claims.defined.push((claim(object.name()), object));
         }
         let Some(pod) = pod_spec_path(object).and_then(|path| object.at(path)) else { return claims };
+        let mut volumes = Vec::new();
         for template in list(object, &["spec", "volumeClaimTemplates"]) {
             let ordinal = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
             let first = claim(&format!("{}-{}-{ordinal}", template.name(), object.name()));
-            claims.mounted.push(first.clone());
+            volumes.push((template.name(), first.clone()));
             claims.defined.push((first, template));
         }
-        let names = list(pod, &["volumes"]).iter().filter_map(|it| given(it, &["persistentVolumeClaim", "claimName"]));
-        claims.mounted.extend(names.map(claim));
+        for volume in list(pod, &["volumes"]) {
+            let name = given(volume, &["persistentVolumeClaim", "claimName"]);
+            volumes.extend(name.map(|name| (text(volume, &["name"]), claim(name))));
+        }
+        let containers = list(pod, &["containers"]).iter();
+        let mounts =
+            containers.flat_map(|container| ["volumeMounts", "volumeDevices"].map(|key| list(container, &[key])));
+        let named: HashSet<&str> = mounts.flatten().map(|mount| text(mount, &["name"])).collect();
+        for (volume, claim) in volumes {
+            claims.unnamed.extend((!named.contains(volume)).then(|| claim.clone()));
+            claims.mounted.push(claim);
+        }
         claims
     }
 }

@@ -157,3 +157,30 @@ fn a_change_that_may_exceed_a_quota_gets_a_note() {
         assert_eq!(severities(&report, "within ResourceQuota"), Vec::from_iter(is_noted.then_some("note")), "{report}");
     }
 }
+
+fn mounting_job(name: &str, claim: &str) -> String {
+    let volume = format!("volumes: [{{name: v, persistentVolumeClaim: {{claimName: {claim}}}}}], restartPolicy");
+    let job = JOB.replace("migrate", name).replace("restartPolicy", &volume);
+    job.replace("name: a,", "name: a, volumeMounts: [{name: v, mountPath: /v}],")
+}
+
+#[test]
+fn a_backup_does_not_hide_the_switch_to_an_empty_claim() {
+    let others = format!("{CLAIM}---\n{}---\n", mounting_job("backup", "data"));
+    let old = format!("{others}{}", mounting_job("migrate", "data"));
+    let new = format!("{others}{}---\n{}", mounting_job("migrate", "fast"), CLAIM.replace(": data", ": fast"));
+    expect(&edit(APPLICATION, &old, &new), LEFT, true);
+    expect(&edit(APPLICATION, &old, &format!("{others}{JOB}")), LEFT, false);
+}
+
+#[test]
+fn a_volume_without_its_mount_is_left_behind() {
+    let old = mounting_job("migrate", "data");
+    expect(&edit(APPLICATION, &old, &old.replace("volumeMounts: [{name: v, mountPath: /v}],", "")), LEFT, true);
+    expect(&edit(APPLICATION, &old, &old.replace("web:1", "web:2")), LEFT, false);
+}
+
+#[test]
+fn a_deleted_job_leaves_no_claim_behind() {
+    expect(&edit(APPLICATION, &format!("{CLAIM}---\n{}", mounting_job("repair", "data")), CLAIM), LEFT, false);
+}
