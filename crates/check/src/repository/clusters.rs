@@ -4,7 +4,7 @@ use super::deployments::{Deployments, Node, site_below};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
-use super::{Build, Built, Context, argo, flux, interim, marks, snapshot, source_paths};
+use super::{Build, Built, Context, argo, flux, helm, interim, marks, snapshot, source_paths};
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::input::files;
@@ -137,7 +137,9 @@ pub(super) fn assemble(
         node.build.findings.extend(marks::report_long_name(context, &deployer, &tracking_methods));
         for finding in node.build.findings.drain(..) {
             let is_of_declaration = deployer.place.as_ref().is_some_and(|place| place.source().name == finding.file);
-            findings.push((finding, if is_of_declaration { doubt_of_declaration } else { deployer.doubt }));
+            let doubt = if is_of_declaration { doubt_of_declaration } else { deployer.doubt };
+            let fails_with_any_values = deployer.tool == Tool::User && helm::reports_syntax_error(&finding);
+            findings.push((finding, doubt.filter(|doubt| *doubt != Doubt::GuessedValues || !fails_with_any_values)));
         }
         node.build.manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
         let namespace = node.build.managed_namespace.take();

@@ -55,8 +55,13 @@ pub(super) fn is_incomplete(chart: &Path) -> bool {
         read.iter().any(|other| path.starts_with(other) || other.starts_with(&path))
     };
     let reads_blank = leaves.iter().any(|(path, value)| is_blank(value) && is_read(path));
-    (entries(&defaults, &[]).next().is_none() || reads_blank || !environments(chart).is_empty())
+    (lacks_defaults(chart) || reads_blank || !environments(chart).is_empty())
         && templates.iter().any(|text| text.contains(".Values"))
+}
+
+/// Returns whether the `values.yaml` of a chart is missing or empty.
+pub(super) fn lacks_defaults(chart: &Path) -> bool {
+    entries(&helm::read(&chart.join("values.yaml")), &[]).next().is_none()
 }
 
 /// Returns the paths that follow `.Values` in a template, such as `.image.tag.`, or `.` for all values.

@@ -3,6 +3,7 @@
 use super::flow::{self, ClusterFact};
 use super::{Release, Values, remote};
 use crate::coverage::Gap;
+use crate::finding::Finding;
 use crate::repository::{Context, standalone};
 use crate::{field, secrets, unknown};
 use object::Value;
@@ -15,6 +16,11 @@ pub(super) fn is_syntax_error(cause: &str) -> bool {
     cause.starts_with("parse error")
         || cause.starts_with("failed to parse")
         || cause.starts_with("cannot load values.yaml")
+}
+
+/// Like [`is_syntax_error`], for the finding about a release.
+pub(in crate::repository) fn reports_syntax_error(finding: &Finding) -> bool {
+    finding.message.strip_prefix("helm failed: ").is_some_and(is_syntax_error)
 }
 
 /// Returns the facts about the cluster on which a failure may depend. `templates` has the path and the text of each template.
@@ -46,11 +52,12 @@ pub(super) fn unknown_input(
 ) -> Option<(Gap, &'static str)> {
     let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| cause.contains(phrase));
     // A chart demands a value with `required`, `fail` or its schema, or by a default of null. One that declares deployers
-    // is installed from outside, with any values.
+    // or has no defaults is installed from outside, with any values.
     let demands_value = || {
         mentions(&["execution error at", "missing propert", "is required"])
             || mentions(&["got interface {}", "invalid value; expected"]) && has_null_default(chart)
             || mentions(&["nil pointer evaluating"]) && standalone::is_generator(chart)
+            || mentions(&["nil pointer evaluating"]) && mentions(&[".Values."]) && standalone::lacks_defaults(chart)
     };
     let is_declared = release.owner.is_some() || release.is_inferred;
     let is_deliberate = mentions(&["execution error"]);

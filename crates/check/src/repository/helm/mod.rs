@@ -14,6 +14,7 @@ mod stage;
 
 pub(crate) use actions::calls;
 pub(super) use capabilities::custom_types;
+pub(super) use failure::reports_syntax_error;
 pub(super) use locate::{locate_piped, mark_output};
 pub use remote::RemoteChart;
 pub(super) use remote::is_intact;

@@ -198,7 +198,7 @@ fn a_chart_has_unknown_values_while_a_chart_of_applications_cannot_be_rendered()
     let empty = format!("{{{{ range .Values.apps }}}}\n{APPLICATION}{{{{ end }}}}");
     for (template, has_error) in [(&*failing, false), (&empty, false), (CONFIG_MAP, true)] {
         let root = [("root/Chart.yaml", CHART.1), ("root/values.yaml", "a: b"), ("root/templates/a.yaml", template)];
-        let files = repository(&[&root[..], &[CHART, (TEMPLATE, &needy)]].concat());
+        let files = repository(&[&root[..], &[CHART, ("chart/values.yaml", "a: b"), (TEMPLATE, &needy)]].concat());
         let read = read_repository(&Sources { reviews: false, ..sources(files.path()) });
         let report = run(&read, None, &Settings::default()).unwrap().json(&read.coverage);
         expect(&report, r#""severity":"error""#, has_error);
@@ -216,5 +216,23 @@ items: [{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {a: 'ENC[AES25
         let report = review(&[("a.yaml", CONFIG_MAP)], &[("b.yaml", &format!("{list}{metadata}"))]);
         expect(&report, "illegal base64", is_rejected);
         expect(&report, "sops", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn unknown_values_excuse_a_missing_value_but_no_syntax_error() {
+    let empty = format!("{{{{ range .Values.apps }}}}\n{APPLICATION}{{{{ end }}}}");
+    let root = [("root/Chart.yaml", CHART.1), ("root/values.yaml", "apps: []"), ("root/templates/a.yaml", &empty)];
+    for (others, template, severity) in [
+        (&root[..], "{{ if }", "error"),
+        (&[], "{{ .Values.network.ip }}", "warning"),
+        (&[], "{{ .Valeus.network }}", "error"),
+        (&[("chart/values.yaml", "a: b")], "{{ .Values.network.ip }}", "error"),
+    ] {
+        let files = repository(&[others, &[CHART, (TEMPLATE, template)]].concat());
+        let read = read_repository(&Sources { reviews: false, ..sources(files.path()) });
+        let report = run(&read, None, &Settings::default()).unwrap().json(&read.coverage);
+        assert_eq!(severities(&report, "shop/templates/a.yaml"), [severity], "{report}");
     }
 }
