@@ -56,7 +56,7 @@ pub mod internal {
         Chart, Sources, is_variable_name, read as read_repository, read_current, read_previous,
     };
     pub use crate::repository::{PullError, PullOptions, Pulled, RemoteChart, pull};
-    pub use crate::review::{Action, Change, FieldChange, is_documentation};
+    pub use crate::review::{Action, Change, FieldChange, may_interfere};
     pub use crate::settings::{FieldValidation, Network, Settings};
     pub use crate::summary::{advice, summarize};
     pub use crate::validate::run;

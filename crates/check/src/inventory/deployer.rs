@@ -1,8 +1,8 @@
 //! Deployers: their settings, their sources and their parents.
 
 use super::{Interim, Listing, Method, Opaque, Packaging, Update};
-use crate::input::Manifest;
 use crate::input::place::Place;
+use crate::input::{Manifest, type_of};
 use crate::proof::Doubt;
 use crate::repository::fields::{is_true, list, text};
 use object::Value;
@@ -62,6 +62,8 @@ pub(crate) struct Deployer {
     pub tool: Tool,
     /// The qualified name of the deploying object, or the path of a root.
     pub name: String,
+    /// That name without a namespace that is implied, if it has one.
+    pub normalized_name: Option<String>,
     pub site: Site,
     /// The deploying object; null for a root.
     pub object: Arc<Value>,
@@ -78,7 +80,7 @@ pub(crate) struct Deployer {
     pub files: BTreeSet<PathBuf>,
     /// The manifest, the kustomization file or the `Chart.yaml` of a root, named in the same way.
     pub root_file: Option<PathBuf>,
-    /// The paths that it needs in its sources, or that its `git` generators match.
+    /// The paths that it needs in its sources.
     pub paths: Vec<PathBuf>,
     /// The URL, the revision and the settings of each source that the checkout stands for, with each path that is read there.
     pub revisions: BTreeSet<(String, String)>,
@@ -104,6 +106,12 @@ pub(crate) fn has_flux_option(object: &Value, name: &str, value: &str) -> bool {
     object.annotation(&key).or(object.label(&key)).is_some_and(|found| found.eq_ignore_ascii_case(value))
 }
 
+/// Returns whether an object of Argo CD names the namespace to which it is assumed to be applied if it names none.
+pub(crate) fn has_usual_argo_namespace(object: &Value) -> bool {
+    matches!(type_of(object), ("argoproj.io", _, "Application" | "ApplicationSet" | "AppProject"))
+        && object.namespace() == "argocd"
+}
+
 pub(crate) fn has_argo_option(object: &Value, option: &str) -> bool {
     let options = object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default();
     options.split(',').any(|found| found.trim() == option)
@@ -119,7 +127,7 @@ impl Deployer {
     /// Returns the name by which it is recognized in another revision. The roots of a site share one, because their files
     /// can be renamed.
     pub fn lasting_name(&self) -> &str {
-        if self.tool == Tool::User { "" } else { &self.name }
+        if self.tool == Tool::User { "" } else { self.normalized_name.as_deref().unwrap_or(&self.name) }
     }
 
     /// Returns whether `new` reads other files than the checkout can show, because it stands for the sources of both. The

@@ -13,10 +13,17 @@ pub(crate) enum Interim {
     Absent,
     /// The build failed for a reason that the deployer need not share, such as a timeout or a missing remote base.
     Unknown,
-    /// The deployer applies nothing until its new settings arrive.
+    /// The deployer applies nothing with its previous settings.
     Failed,
     /// The deployer with the previous settings, and its objects.
     Built(Arc<Deployer>, Vec<Manifest>),
+}
+
+/// A deployer that the change removes from the files. It runs until it is deleted, and forever if it is orphaned.
+#[derive(Debug)]
+pub(crate) struct Removed {
+    pub deployer: Arc<Deployer>,
+    pub interim: Interim,
 }
 
 impl Interim {

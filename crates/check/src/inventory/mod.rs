@@ -13,8 +13,8 @@ mod request;
 mod retained;
 pub(crate) mod servers;
 
-pub(crate) use deployer::{Deployer, Extent, Site, Tool, has_argo_option, has_flux_option};
-pub(crate) use interim::Interim;
+pub(crate) use deployer::{Deployer, Extent, Site, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace};
+pub(crate) use interim::{Interim, Removed};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;
 pub(crate) use release::release_name;
@@ -41,6 +41,8 @@ pub struct Inventory {
     pub coverage: Coverage,
     /// The deployers that were followed, including those without objects. Directories of plain files are not listed.
     pub(crate) deployers: Vec<Arc<Deployer>>,
+    /// The deployers that only the previous revision has. They are listed only for a review.
+    pub(crate) removed: Vec<Removed>,
     /// The objects that are not validated because of their kind. They are still deployed, so they are reviewed and masked.
     pub(crate) skipped: Vec<Manifest>,
     /// The Secrets that builds have read, whether or not they are deployed.

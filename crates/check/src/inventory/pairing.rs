@@ -1,6 +1,6 @@
 //! Pairs the entries of two revisions of a repository.
 
-use super::{Deployer, Entry, Site, Tool, identity};
+use super::{Deployer, Entry, Site, Tool, has_usual_argo_namespace, identity};
 use crate::input::files::KUSTOMIZATIONS;
 use crate::input::is_namespaced;
 use crate::input::origin::Origin;
@@ -50,7 +50,8 @@ impl<'a> Pairing<'a> {
         // An object without a name is recognized by its content.
         let key = |Entry { manifest, .. }: &Entry<'a>| {
             let content = manifest.name().is_empty().then(|| json::to_string(&manifest.value));
-            let [group, kind, namespace, _] = identity(&manifest.value, namespace);
+            let is_implied = namespace == "default" && has_usual_argo_namespace(&manifest.value);
+            let [group, kind, namespace, _] = identity(&manifest.value, if is_implied { "argocd" } else { namespace });
             ([group, kind, namespace, manifest.name()], content)
         };
         let mut by_identity: HashMap<_, Vec<usize>> = HashMap::new();

@@ -68,7 +68,7 @@ pub(crate) struct Input<'a> {
     field: String,
     /// The name is empty if a selector takes its place.
     pub target: Name<'a>,
-    is_optional: bool,
+    pub is_optional: bool,
 }
 
 /// Returns the inputs that `value` names at any depth. It is at `field` in an object of `namespace`.

@@ -1,13 +1,15 @@
-//! Builds the current files with a deployer's previous settings, because it can see a commit before its parent updates it.
+//! Builds the current files with a deployer's previous settings, because it can see a commit before its parent updates or
+//! deletes it.
 
 use super::fields::is_true;
 use super::references::References;
 use super::sources::{Declared, Source, Written};
-use super::{Context, flux, paths};
+use super::{Context, flux, paths, snapshot};
 use crate::finding::Severity;
 use crate::input::Manifest;
+use crate::input::place::{self, Place};
 use crate::inventory::pairing::shared_suffix;
-use crate::inventory::{Deployer, Extent, Interim, Tool};
+use crate::inventory::{Deployer, Extent, Interim, Removed, Tool};
 use crate::references::inputs;
 use object::Value;
 use std::sync::Arc;
@@ -23,14 +25,15 @@ pub(super) fn complete_settings(settings: &mut Vec<Manifest>, references: &Refer
 
 /// Runs that build if the settings differ.
 pub(super) fn build(context: &Context<'_>, files: &[Written], new: &Deployer) -> Interim {
-    let namesakes = context.previous.iter().filter(|old| old.name == new.name);
+    let namesakes =
+        context.previous.iter().filter(|old| old.tool != Tool::User && old.lasting_name() == new.lasting_name());
     let old = namesakes.max_by_key(|old| {
         (old.site == new.site, shared_suffix(&old.site.name, &new.site.name), old.has_settings_of(new))
     });
     let Some(old) = old.filter(|old| !old.has_settings_of(new) && !old.keeps_chart_for(new)) else {
         return Interim::Absent;
     };
-    match objects(context, files, old, new) {
+    match objects(context, files, old, new.place.clone()) {
         Ok(mut manifests) => {
             let deployer = Arc::new(Deployer { object: old.object.clone(), ..new.clone() });
             manifests.iter_mut().for_each(|manifest| manifest.deployers = vec![deployer.clone()]);
@@ -43,6 +46,39 @@ pub(super) fn build(context: &Context<'_>, files: &[Written], new: &Deployer) ->
     }
 }
 
+/// Runs that build for each previous deployer that is not among the `current` ones.
+pub(super) fn build_removed(context: &Context<'_>, files: &[Written], current: &[Arc<Deployer>]) -> Vec<Removed> {
+    let is_removed = |old: &&Arc<Deployer>| {
+        old.tool != Tool::User && !current.iter().any(|new| new.name == old.name && route(new).eq(route(old)))
+    };
+    let build = |old: &Arc<Deployer>| {
+        let interim = match objects(context, files, old, closest_place(context, files, old)) {
+            _ if is_true(&old.object, &["spec", "suspend"]) => Interim::Failed,
+            Ok(manifests) => Interim::Built(old.clone(), manifests),
+            Err(Failure::Certain) => Interim::Failed,
+            Err(Failure::Local) if old.extent == Extent::Failed => Interim::Absent,
+            Err(Failure::Local) => Interim::Unknown,
+        };
+        Removed { deployer: old.clone(), interim }
+    };
+    context.previous.iter().filter(is_removed).map(build).collect()
+}
+
+/// Returns the steps that lead to a deployer. Unlike its site, they are the same in every copy of the repository.
+fn route(deployer: &Deployer) -> impl Iterator<Item = impl PartialEq> {
+    deployer.lineage().map(|step| {
+        let destination = step.object.at(&["spec", "destination"]);
+        (step.lasting_name(), &step.root_file, destination, step.is_unreached())
+    })
+}
+
+/// Returns a place in the current file that is closest to the root of a removed deployer. Its paths are looked up there.
+fn closest_place(context: &Context<'_>, files: &[Written], old: &Deployer) -> Option<Place> {
+    let root = old.top().root_file.as_deref()?;
+    let closest = files.iter().max_by_key(|file| paths::shared_depth(&snapshot::key(context, &file.path), root))?;
+    Some(Place::document(&place::Source::new(context.names.of(&closest.path), String::new()), 1..1))
+}
+
 /// Why that build has no objects.
 enum Failure {
     /// The deployer applies nothing either.
@@ -51,9 +87,14 @@ enum Failure {
     Local,
 }
 
-/// Returns the objects of that build.
-fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deployer) -> Result<Vec<Manifest>, Failure> {
-    let (place, declaration) = new.place.clone().zip(old.settings.first()).ok_or(Failure::Local)?;
+/// Returns the objects of that build. `place` stands for the declaration among the current files.
+fn objects(
+    context: &Context<'_>,
+    files: &[Written],
+    old: &Deployer,
+    place: Option<Place>,
+) -> Result<Vec<Manifest>, Failure> {
+    let (place, declaration) = place.zip(old.settings.first()).ok_or(Failure::Local)?;
     let mut references = References::default();
     references.add(&old.settings);
     let manifest = Manifest { place, ..declaration.clone() };
@@ -85,7 +126,10 @@ fn objects(context: &Context<'_>, files: &[Written], old: &Deployer, new: &Deplo
     let applications = generated
         .iter()
         .map(|application| Manifest { value: Value::clone(&application.deployer.object), ..manifest.clone() });
-    Ok(build.manifests.into_iter().chain(applications).collect())
+    let is_in_sources =
+        |namespace: &Manifest| build.manifests.iter().any(|other| other.qualified_name() == namespace.qualified_name());
+    let namespace = build.managed_namespace.take().filter(|namespace| !is_in_sources(namespace));
+    Ok(build.manifests.into_iter().chain(namespace).chain(applications).collect())
 }
 
 fn restore_identity(Manifest { value, unknowns, .. }: &mut Manifest) {

@@ -36,7 +36,7 @@ mod work_tree;
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
-pub(crate) use paths::shared_depth;
+pub(crate) use paths::{Names, shared_depth};
 pub use pull::{PullError, PullOptions, Pulled, pull};
 pub(crate) use references::{data, is_filled_by_controller};
 pub(crate) use sources::deploying_tool;
@@ -214,6 +214,11 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
     let selection = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
     let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
+    let mut removed = Vec::new();
+    if sources.reviews && !context.previous.is_empty() {
+        let files = selection.files.iter().zip(&parsed).map(|(file, content)| Written::new(file, content));
+        removed = interim::build_removed(&context, &Vec::from_iter(files), &deployers);
+    }
     let mut input = Input { findings: selection.findings, ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
         if let Ok(manifests) = &mut parsed {
@@ -274,7 +279,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         read.extend(deployed.filter_map(build::plain_file));
         files = snapshot::take(&context, &read);
     }
-    Inventory { input, coverage, deployers, skipped, secrets: build.secrets, files }
+    Inventory { input, coverage, deployers, removed, skipped, secrets: build.secrets, files }
 }
 
 /// Returns the objects of a selected file.

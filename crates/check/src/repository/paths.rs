@@ -4,7 +4,7 @@ pub(super) use super::expansion::{children, expand, is_pattern};
 use std::path::{Component, Path, PathBuf};
 
 /// Translates canonical paths into the names that findings use.
-pub(super) struct Names {
+pub(crate) struct Names {
     /// The canonical and the given form of each directory that the user named.
     roots: Vec<(PathBuf, PathBuf)>,
     /// The canonical form of each file and directory that the user named.

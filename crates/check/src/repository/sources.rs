@@ -13,7 +13,7 @@ use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::files::File;
 use crate::input::place::{self, Fragment, Place};
 use crate::input::{Manifest, type_of};
-use crate::inventory::{Deployer, Opaque, Tool};
+use crate::inventory::{Deployer, Opaque, Tool, has_usual_argo_namespace};
 use crate::proof::Doubt;
 use crate::secrets::mask_values;
 use crate::unknown::has_placeholder;
@@ -197,7 +197,8 @@ impl<'a> Declared<'a> {
             }
             Tool::Argo => declared.read_application(context, files, manifest, &argo::Application::written(manifest)),
             Tool::ArgoSet => {
-                for application in argo::generate(context, manifest, &mut declared.deployer, &mut declared.build) {
+                let revisions = &mut declared.deployer.revisions;
+                for application in argo::generate(context, manifest, revisions, &mut declared.build) {
                     let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
                     generated.read_application(context, files, manifest, &application);
                     generated.check_fields(manifest, "spec.template.", &[]);
@@ -265,9 +266,11 @@ impl<'a> Declared<'a> {
             is_true(&object, &["spec", "suspend"]).then_some(Doubt::Suspended),
             manifest.may_lack_value("").then_some(Doubt::GuessedValues),
         ];
+        let name = unknowns.restore(&crate::input::qualified_name(&object));
         let deployer = Deployer {
             tool,
-            name: unknowns.restore(&crate::input::qualified_name(&object)),
+            normalized_name: has_usual_argo_namespace(&object).then(|| name.replacen("/argocd/", "/", 1)),
+            name,
             object: Arc::new(object),
             place: Some(manifest.place.clone()),
             doubt: doubts.into_iter().flatten().max(),

@@ -15,6 +15,7 @@ use object::Value;
 use std::collections::HashSet;
 
 const DESELECTED: &str = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
+const PRUNED_BY_REMOVED: &str = "a deployer that leaves the cluster keeps running on the new files, and can delete it";
 
 /// Lists the changes, given the current versions of the previous deployers.
 pub(super) fn compare<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Effects<'a> {
@@ -94,6 +95,7 @@ impl<'a> Comparison<'a, '_> {
                 Fate::Deleted(Trigger::Interim) => {
                     Some("a deployer can see the new files before its own new settings, and then deletes it")
                 }
+                Fate::Deleted(Trigger::RemovedDeployer) => Some(PRUNED_BY_REMOVED),
                 Fate::Deleted(Trigger::Removal) if is_retained => {
                     Some("a parent is deleted, renamed or replaced, which deletes it")
                 }
@@ -202,6 +204,7 @@ impl<'a> Comparison<'a, '_> {
                     format!("{} deletes it, although another deployer applies it too", deployer.name),
                 ),
                 _ if survives => continue,
+                Fate::Deleted(Trigger::RemovedDeployer) => (Action::Delete, PRUNED_BY_REMOVED.to_owned()),
                 Fate::Deleted(_) if deployer.tool == Tool::User => {
                     (Action::Delete, "it is no longer in the files".to_owned())
                 }

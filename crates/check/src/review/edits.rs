@@ -1,10 +1,12 @@
 //! The files and the objects that differ between two revisions, including those whose unknown values differ.
 
 use super::diff;
-use crate::input::type_of;
+use crate::input::{is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references;
+use crate::repository::deploying_tool;
+use crate::repository::fields::nodes;
 use object::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -29,39 +31,36 @@ pub(super) struct Edit<'a> {
     pub entry: Entry<'a>,
     site: &'a Site,
     pub fields: BTreeSet<String>,
-    /// Whether the values of these fields are unknown, so that no build shows the effect of their change.
-    pub is_hidden: bool,
+    pub kind: EditKind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum EditKind {
+    Addition,
+    Removal,
+    Update,
+    /// The values of the fields are unknown, so no build shows the effect of their change.
+    Hidden,
 }
 
 impl<'a> Edits<'a> {
-    pub fn new(
-        old: Revision<'a>,
-        new: Revision<'a>,
-        pairing: &Pairing<'a>,
-        [before, after]: [&'a Snapshot; 2],
-    ) -> Self {
-        let paths: BTreeSet<_> = before.keys().chain(after.keys()).collect();
-        let states = paths.into_iter().map(|path| (path.as_path(), [before.get(path), after.get(path)]));
-        let changed = states.filter(|(_, states)| match states {
-            [Some(old), Some(new)] => old.digest.is_none() || old.digest != new.digest,
-            _ => true,
-        });
-        let files = changed.map(|(path, states)| (path, states.into_iter().flatten().collect())).collect();
-        let mut edits = Edits { files, ..Edits::default() };
+    pub fn new(old: Revision<'a>, new: Revision<'a>, pairing: &Pairing<'a>, snapshots: [&'a Snapshot; 2]) -> Self {
+        let mut edits = Edits { files: changed_files(snapshots), ..Edits::default() };
         for entry in pairing.removed(old) {
-            edits.add(entry, pairing.site(entry.deployer), ["kind".to_owned()].into(), false);
+            edits.add(entry, pairing.site(entry.deployer), ["kind".to_owned()].into(), EditKind::Removal);
         }
         let mut pending = Vec::new();
         for (position, entry) in new.entries.iter().enumerate() {
             let (site, object) = (&entry.deployer.site, &entry.manifest.value);
             let Some(previous) = pairing.previous[position].map(|previous| &old.entries[previous].manifest.value)
             else {
-                edits.add(entry, site, ["kind".to_owned()].into(), false);
+                edits.add(entry, site, ["kind".to_owned()].into(), EditKind::Addition);
                 continue;
             };
-            edits.add(entry, site, changed_fields(previous, object), false);
+            edits.add(entry, site, changed_fields(previous, object), EditKind::Update);
             let [old, new] = [previous, object].map(crate::unknown::lines_of);
-            edits.add(entry, site, old.symmetric_difference(&new).map(|(field, _)| field.clone()).collect(), true);
+            let hidden = old.symmetric_difference(&new).map(|(field, _)| field.clone());
+            edits.add(entry, site, hidden.collect(), EditKind::Hidden);
             pending.extend(new.into_iter().map(|line| (entry, Some(line))));
             pending.extend(type_of(object).0.starts_with("source.").then_some((entry, None)));
         }
@@ -76,7 +75,7 @@ impl<'a> Edits<'a> {
 
     /// Returns the edits of unknown values.
     pub(super) fn hidden(&self) -> impl Iterator<Item = &Edit<'a>> {
-        self.objects.values().flatten().filter(|edit| edit.is_hidden)
+        self.objects.values().flatten().filter(|edit| edit.kind == EditKind::Hidden)
     }
 
     /// Returns the edits of the objects that an object in `site` refers to.
@@ -84,16 +83,24 @@ impl<'a> Edits<'a> {
         self.referred_to(user.get("spec").unwrap_or(&Value::Null), user.namespace(), site)
     }
 
-    /// Returns whether a Secret that registers a cluster with Argo CD is edited.
+    /// Returns whether a Secret that registers a cluster with Argo CD is edited, or an object with a template for one.
     pub fn has_cluster(&self) -> bool {
-        let mut secrets = self.objects.get("Secret").into_iter().flatten().map(|edit| &edit.entry.manifest.value);
-        secrets.any(|secret| secret.label("argocd.argoproj.io/secret-type") == Some("cluster"))
+        const LABEL: &str = "argocd.argoproj.io/secret-type";
+        let is_cluster = |(key, labels): (&str, &Value)| key == "labels" && labels.str_at(&[LABEL]) == Some("cluster");
+        let mut edits = self.objects.values().flatten();
+        edits.any(|Edit { entry, fields, .. }| {
+            let object = &entry.manifest.value;
+            // The objects of a deployer are edits of their own, and a generator has the label in its selector.
+            deploying_tool(object).is_none()
+                && (nodes(object, |_, part| is_crd(part)).any(is_cluster)
+                    || fields.iter().any(|field| field.contains(LABEL)))
+        })
     }
 
-    fn add(&mut self, entry: &Entry<'a>, site: &'a Site, fields: BTreeSet<String>, is_hidden: bool) {
+    fn add(&mut self, entry: &Entry<'a>, site: &'a Site, fields: BTreeSet<String>, kind: EditKind) {
         if !fields.is_empty() {
-            let [kind, ..] = references::name(entry.manifest);
-            self.objects.entry(kind).or_default().push(Edit { entry: *entry, site, fields, is_hidden });
+            let [object_kind, ..] = references::name(entry.manifest);
+            self.objects.entry(object_kind).or_default().push(Edit { entry: *entry, site, fields, kind });
         }
     }
 
@@ -114,12 +121,12 @@ impl<'a> Edits<'a> {
                 return;
             }
             for (entry, line) in edited {
-                let is_hidden = line.is_some();
+                let kind = if line.is_some() { EditKind::Hidden } else { EditKind::Update };
                 let field = line.map_or_else(|| "spec".to_owned(), |(field, _)| field);
-                if is_hidden {
+                if kind == EditKind::Hidden {
                     self.redefined.entry((entry.index, &entry.deployer.site)).or_default().push(field.clone());
                 }
-                self.add(entry, &entry.deployer.site, [field].into(), is_hidden);
+                self.add(entry, &entry.deployer.site, [field].into(), kind);
             }
         }
     }
@@ -156,6 +163,17 @@ impl<'a> Edits<'a> {
         };
         Vec::from_iter(self.objects.get(kind).into_iter().flatten().filter(is_meant)).into_iter()
     }
+}
+
+/// Returns the files that are added, changed or deleted, with their previous and their current state.
+pub(super) fn changed_files([before, after]: [&Snapshot; 2]) -> Vec<(&Path, Vec<&FileState>)> {
+    let paths: BTreeSet<_> = before.keys().chain(after.keys()).collect();
+    let states = paths.into_iter().map(|path| (path.as_path(), [before.get(path), after.get(path)]));
+    let changed = states.filter(|(_, states)| match states {
+        [Some(old), Some(new)] => old.digest.is_none() || old.digest != new.digest,
+        _ => true,
+    });
+    changed.map(|(path, states)| (path, states.into_iter().flatten().collect())).collect()
 }
 
 /// Returns the fields that differ, except those that only decide when a controller acts.

@@ -1,9 +1,9 @@
 //! Decides whether a change deletes an object.
 
 use super::edits::Edits;
-use super::{Action, Change, uncompared};
+use super::{Action, Change, Review, key, uncompared};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Extent, Removal, Site, Tool};
+use crate::inventory::{Deployer, Extent, Interim, Removal, Removed, Site, Tool};
 use object::Value;
 use object::selector::{Condition, Labels};
 use std::collections::{HashMap, HashSet};
@@ -30,6 +30,8 @@ pub(super) enum Trigger {
     Selector,
     /// An ApplicationSet reads the new files with its previous settings.
     Interim,
+    /// A deployer that the change removes reads the new files.
+    RemovedDeployer,
 }
 
 /// The deployers of both revisions that count as one: their site and their name. The roots whose sites exist in only one
@@ -39,6 +41,7 @@ type Group<'a> = (Option<&'a Site>, &'a str);
 /// The current versions of the previous deployers.
 pub(super) struct Successors<'a> {
     pairing: &'a Pairing<'a>,
+    removed: &'a [Removed],
     by_name: HashMap<(&'a Site, &'a str), Vec<&'a Deployer>>,
     /// The groups of the previous deployers.
     predecessors: HashSet<Group<'a>>,
@@ -51,7 +54,8 @@ pub(super) struct Successors<'a> {
 }
 
 impl<'a> Successors<'a> {
-    pub fn new(pairing: &'a Pairing<'a>, old: Revision<'a>, new: Revision<'a>, edits: &Edits) -> Self {
+    pub fn new(review: &Review<'a>, edits: &Edits) -> Self {
+        let Review { pairing, old, new, removed, .. } = *review;
         let previous: Vec<_> = old.deployers.iter().map(|deployer| (&**deployer, pairing.site(deployer))).collect();
         let current = new.deployers.iter().filter(|deployer| !pairing.is_dropped(deployer));
         let current: Vec<_> = current.map(|deployer| (&**deployer, &deployer.site)).collect();
@@ -79,6 +83,7 @@ impl<'a> Successors<'a> {
         let deleting = old.deployers.iter().chain(new.deployers).filter(|deployer| deployer.may_delete());
         Successors {
             pairing,
+            removed,
             by_name,
             predecessors: groups[0].keys().copied().collect(),
             affected,
@@ -110,6 +115,12 @@ impl<'a> Successors<'a> {
             (old.name == new.name, before == after, old.object == new.object, new.extent == Extent::Failed)
         };
         self.by_name.get(&(self.pairing.site(old), old.lasting_name()))?.iter().copied().max_by_key(likeness)
+    }
+
+    /// Returns the build of the new files by a deployer that the change removes.
+    pub fn interim_of_removed(&self, old: &Deployer) -> &'a Interim {
+        let found = self.removed.iter().find(|removed| std::ptr::eq(&*removed.deployer, old));
+        found.map_or(&Interim::Absent, |removed| &removed.interim)
     }
 
     /// Returns whether a change to the source of a deployer can delete objects, directly or through the deployers that it applies.
@@ -151,6 +162,9 @@ impl<'a> Successors<'a> {
                 Fate::Deleted(Trigger::Removal)
             }
             (Fate::Kept, None) if old.tool == Tool::User => Fate::Deleted(Trigger::Removal),
+            (_, None) if self.interim_of_removed(old).lacks(object) && old.deletes(object, Removal::Prune) => {
+                Fate::Deleted(Trigger::RemovedDeployer)
+            }
             _ => Fate::Orphaned,
         }
     }
@@ -164,7 +178,8 @@ impl<'a> Successors<'a> {
             Some(new) if old.is_uninstalled_by(new) => Fate::Deleted(Trigger::Reinstallation),
             Some(new) => {
                 // If a root prunes the deploying object, `add_deletions` records that. A bootstrap has no such object.
-                let new_parent = new.parent.as_deref().filter(|it| parent.tool == Tool::User || parent.name == it.name);
+                let new_parent =
+                    new.parent.as_deref().filter(|it| parent.tool == Tool::User || key(parent).1 == key(it).1);
                 let is_narrowed = |before| new.cluster_selectors.iter().all(|after| excludes_some(before, after));
                 let is_deselected = new_parent.is_some_and(Deployer::prunes)
                     && !new.cluster_selectors.is_empty()

@@ -5,6 +5,7 @@
 
 use super::Review;
 use crate::input::files;
+use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Tool};
 use std::path::{Path, PathBuf};
 
@@ -12,7 +13,7 @@ impl Review<'_> {
     /// Returns whether `old` has no reason to prune an object that `new` applies after the change.
     pub(super) fn keeps_deployer(&self, old: &Deployer, new: &Deployer) -> bool {
         if old.tool != Tool::User {
-            return old.name == new.name;
+            return old.lasting_name() == new.lasting_name();
         }
         // Input without a place in the repository, such as a pipe, stands for all that its deployer applies.
         let has_place = new.tool != Tool::User || new.root_file.is_some();
@@ -21,13 +22,26 @@ impl Review<'_> {
         let is_in_place = new.has_read(root)
             || new.root_file.as_ref().is_some_and(is_beside)
             || files::is_plain(root) && new.files.iter().any(is_beside);
-        if is_in_place || old.is_unreached() && !self.is_near_cluster_root(root) {
+        if is_in_place && !self.bypasses_new_kustomization(root, new)
+            || old.is_unreached() && !self.is_near_cluster_root(root)
+        {
             return true;
         }
         // A deployer fails if its path no longer exists, and one of a higher directory still has the object.
         let is_left =
             |directory: &&Path| !new.root_file.iter().chain(&new.files).any(|file| file.starts_with(directory));
         root.ancestors().skip(1).take_while(is_left).last().is_some_and(|outermost| !self.has_path(outermost))
+    }
+
+    /// Returns whether the change adds a kustomization beside a plain root, and `new` applies that file in another way. The
+    /// deployer of the directory then builds the kustomization instead.
+    fn bypasses_new_kustomization(&self, root: &Path, new: &Deployer) -> bool {
+        let is_bypassed = |file: PathBuf| {
+            let is_read = |revision: Revision| revision.deployers.iter().any(|other| other.files.contains(&file));
+            !new.files.contains(&file) && is_read(self.new) && !is_read(self.old)
+        };
+        let mut beside = files::KUSTOMIZATIONS.iter().map(|name| root.with_file_name(name));
+        new.tool != Tool::User && files::is_plain(root) && beside.any(is_bypassed)
     }
 
     /// Returns whether a previous file lies beside or below a plain one that starts a cluster, so that one deployer may

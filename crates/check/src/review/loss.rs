@@ -4,7 +4,7 @@ use super::{Renderings, Review, diff};
 use crate::input::{is_namespaced, qualified_name, type_of};
 use crate::inventory::Entry;
 use crate::platform;
-use crate::repository::fields::{entries, list, nodes, text};
+use crate::repository::fields::{entries, given, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
 use crate::unknown::has_placeholder;
 use keeper::ObjectKey;
@@ -107,7 +107,7 @@ pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, sett
 }
 
 /// Returns the loss from the other edits of an object.
-fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
+pub(super) fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
     let deletes_content =
         |volume: &Value| !["", "Retain"].contains(&text(volume, &["spec", "persistentVolumeReclaimPolicy"]));
     if type_of(new).2 == "PersistentVolume" && deletes_content(new) && !deletes_content(old) {
@@ -116,8 +116,23 @@ fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
     let is_edited = old.get("spec") != new.get("spec");
     let pushed = remote_secrets(new);
     let drops_secret = !pushed.is_empty() && remote_secrets(old).iter().any(|secret| !pushed.contains(secret));
-    (is_edited && may_create_data(old) || drops_secret || alters_storage(old, new) || redirects_deployers(old, new))
-        .then_some(Loss::Unknown)
+    let discards_data = drops_secret || may_own_data(old) && requests_removal(old, new) || alters_storage(old, new);
+    (is_edited && may_create_data(old) || discards_data || redirects_deployers(old, new)).then_some(Loss::Unknown)
+}
+
+/// Returns whether an update makes a controller delete something that it has created for an object.
+fn requests_removal(old: &Value, new: &Value) -> bool {
+    // External Secrets deletes the Secret of the previous name, and a generator never repeats its values.
+    if matches!(type_of(old), ("external-secrets.io", _, "ExternalSecret")) {
+        let [before, after] =
+            [old, new].map(|object| given(object, &["spec", "target", "name"]).unwrap_or(object.name()));
+        return before != after;
+    }
+    // CloudNativePG drops a database or a schema with `ensure: absent`.
+    let is_removal = |difference: &diff::Difference| {
+        difference.field.ends_with(".ensure") && difference.new.and_then(Value::as_str) == Some("absent")
+    };
+    diff::differences("", old, new).iter().any(is_removal)
 }
 
 /// Returns the loss between two renderings of an Application. `explain` turns the names of the lost objects into a sentence.

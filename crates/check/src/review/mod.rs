@@ -1,5 +1,6 @@
 //! The review of a change: the objects that each cluster will add, change, recreate and delete.
 
+mod base;
 mod comparison;
 pub(crate) mod diff;
 mod edits;
@@ -16,15 +17,15 @@ mod volumes;
 mod waits;
 mod watched;
 
+pub use base::may_interfere;
 pub use diff::FieldChange;
 pub(crate) use edits::Edits;
 pub(crate) use renderings::Renderings;
-pub use uncompared::is_documentation;
 
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Entry, Identity, Site, Snapshot, identity};
+use crate::inventory::{Deployer, Entry, Identity, Removed, Site, Snapshot, identity};
 use crate::secrets::Secrets;
 use crate::settings::Settings;
 use fate::Successors;
@@ -120,6 +121,7 @@ pub(crate) struct Review<'a> {
     pub validated: usize,
     /// The current files.
     pub files: &'a Snapshot,
+    pub removed: &'a [Removed],
     pub renderings: &'a Renderings<'a>,
     pub secrets: &'a Secrets,
     pub settings: &'a Settings,
@@ -209,7 +211,7 @@ type DeployerKey<'a> = (&'a Site, &'a str);
 
 impl<'a> Review<'a> {
     pub fn effects(&self, edits: &Edits<'a>) -> Effects<'a> {
-        let mut successors = Successors::new(self.pairing, self.old, self.new, edits);
+        let mut successors = Successors::new(self, edits);
         // A deployer is an object too. Whatever deletes it can delete its objects, and so further deployers.
         let mut effects = loop {
             let effects = comparison::compare(self, &successors, edits);
@@ -238,10 +240,10 @@ impl<'a> Review<'a> {
     }
 
     pub fn key_of_previous(&self, old: &'a Deployer) -> DeployerKey<'a> {
-        (self.pairing.site(old), &old.name)
+        (self.pairing.site(old), key(old).1)
     }
 }
 
 pub(crate) fn key(deployer: &Deployer) -> DeployerKey<'_> {
-    (&deployer.site, &deployer.name)
+    (&deployer.site, deployer.normalized_name.as_deref().unwrap_or(&deployer.name))
 }

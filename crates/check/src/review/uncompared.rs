@@ -3,13 +3,13 @@
 //! A change counts as compared only with a proof. No build lists the inputs that matter to its unknown objects. Instead,
 //! every edit of a deployer with unknown objects counts, and so does every changed file that no build has read.
 
-use super::edits::{Edits, changed_fields};
+use super::edits::{Edit, EditKind, Edits, changed_fields};
 use super::fate::{Fate, Successors};
-use super::{Review, generators, loss};
+use super::{Review, generators, key, loss};
 use crate::finding::{Finding, Severity};
-use crate::input::{files, type_of};
+use crate::input::{Manifest, files, type_of};
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Site, Tool, Update};
+use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
 use crate::repository::understood;
@@ -121,7 +121,12 @@ pub(super) fn of_controller<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a>
 }
 
 /// Returns why a previous deployer may delete objects that are not listed. The first rule that applies decides.
-fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, old: &'a Deployer) -> Option<Reason> {
+fn of_previous<'a>(
+    review: &Review<'a>,
+    successors: &Successors<'a>,
+    edits: &Edits<'a>,
+    old: &'a Deployer,
+) -> Option<Reason> {
     let new = successors.of(old);
     if old.tool != Tool::User && matches!(successors.fate(old, &Value::Null, new.is_some()), Fate::Deleted(_)) {
         let cause = old.opaque.first().filter(|kind| **kind != Opaque::Clusters)?.description();
@@ -129,19 +134,9 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
         return Some((Severity::Warning, reason));
     }
     let may_delete = successors.may_delete(&old.name);
-    if new.is_none() && may_delete && successors.fate_of_deployer(old) == Fate::Orphaned {
-        let is_input = |file: &Path| old.has_read(file) || reads(old, file) || old.paths.iter().any(|it| it == file);
-        // An edit of `kind` stands for an addition or a removal, as of a source that is orphaned with it.
-        let is_edited = edits.files.iter().any(|(file, _)| is_input(file))
-            || edits.used_by(&old.object, old.home()).iter().any(|edit| !edit.fields.contains("kind"))
-            || old.opaque.contains(&Opaque::Clusters) && edits.has_cluster();
-        // Without one of its paths, an ApplicationSet deletes an Application. Any other deployer fails, and prunes nothing.
-        let has_paths = old.paths.iter().all(|path| review.has_path(path));
-        let is_affected = if has_paths { is_edited } else { old.tool == Tool::ArgoSet };
-        let description = "the inputs of a deployer that is no longer applied but keeps running";
-        return is_affected.then(|| affecting(description, true));
+    if new.is_none() && may_delete && has_unknown_effect(review, successors, edits, old) {
+        return Some(affecting("the inputs of a deployer that is no longer applied but keeps running", true));
     }
-    // A deployer that is gone and leaves its objects deletes nothing.
     let new = new.or((old.tool == Tool::User).then_some(old))?;
     if new.tool.of_cluster() == Some(Tool::Argo) && new.prunes() && !old.prunes() {
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
@@ -161,13 +156,70 @@ fn of_previous<'a>(review: &Review, successors: &Successors<'a>, edits: &Edits, 
     old.is_repointed_by(new).then(|| affecting("the URL, the revision or the files of its source", may_delete))
 }
 
+/// Returns whether a removed deployer may do more with the new files than prune the objects that its build lacks.
+fn has_unknown_effect<'a>(
+    review: &Review<'a>,
+    successors: &Successors<'a>,
+    edits: &Edits<'a>,
+    old: &'a Deployer,
+) -> bool {
+    let interim = successors.interim_of_removed(old);
+    if old.tool == Tool::User || matches!(interim, Interim::Failed) {
+        return false;
+    }
+    // That build has the previous versions of the objects that the deployer refers to.
+    let inputs = references::inputs("", old.object.get("spec").unwrap_or(&Value::Null), old.object.namespace());
+    let changes_input = |edit: &&Edit<'a>| {
+        let Entry { manifest, deployer, .. } = edit.entry;
+        let [_, _, name] = references::name(manifest);
+        let is_optional = inputs.iter().any(|input| input.is_optional && input.target[2] == name);
+        match edit.kind {
+            EditKind::Update | EditKind::Hidden => true,
+            // Without a required input, the deployer applies nothing.
+            EditKind::Addition => is_optional,
+            EditKind::Removal => is_optional && successors.fate(deployer, &manifest.value, false) != Fate::Orphaned,
+        }
+    };
+    matches!(interim, Interim::Unknown)
+        || edits.files.iter().any(|(file, _)| reads(old, file))
+        || edits.used_by(&old.object, old.home()).iter().any(changes_input)
+        || old.opaque.contains(&Opaque::Clusters) && edits.has_cluster()
+        || interim.manifests().iter().any(|built| is_risky_update(review, successors, old, built))
+}
+
+/// Returns whether only a removed deployer applies this version of one of its objects, and data depends on the difference.
+fn is_risky_update(review: &Review, successors: &Successors, old: &Deployer, built: &Manifest) -> bool {
+    let namespace = &review.settings.options.namespace;
+    let is_copy =
+        |other: &Value| other.name() == built.name() && identity(other, namespace) == identity(&built.value, namespace);
+    let previous = Vec::from_iter(applied(review.old).filter(|(by, object)| key(by) == key(old) && is_copy(object)));
+    let current = applied(review.new).filter(|(by, _)| !by.is_unreached() && !review.pairing.is_dropped(by));
+    let Some((_, before)) = previous.first() else { return false };
+    if previous.iter().copied().chain(current).any(|(_, object)| *object == built.value) {
+        return false;
+    }
+    let deploys = successors.may_delete(&built.qualified_name());
+    let is_forced = old.request(built).update == Update::Force;
+    let is_risky = |field: &String| loss::may_depend_on(&built.value, field, deploys, is_forced);
+    changed_fields(before, &built.value).iter().any(is_risky)
+        || loss::of_spec(before, &built.value).is_some()
+        || loss::is_data(before) && old.recreation(before, &built.value).is_some()
+}
+
+/// Returns the objects of a revision with their deployers, including the generated Applications.
+fn applied(revision: Revision<'_>) -> impl Iterator<Item = (&Deployer, &Value)> {
+    let children = revision.deployers.iter().filter_map(|child| Some((child.parent.as_deref()?, &*child.object)));
+    revision.entries.iter().map(|entry| (entry.deployer, &entry.manifest.value)).chain(children)
+}
+
 /// Returns why the objects of a current deployer are not all listed.
 fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer) -> Option<Reason> {
     let has_predecessor = successors.has_predecessor(new);
     if !successors.is_affected(new) {
         // A release is rendered with placeholders for unknown values and for those of Secrets.
         let used = if new.tool == Tool::Helm { edits.used_by(&new.object, new.home()) } else { Vec::new() };
-        let is_hidden = used.iter().any(|it| it.is_hidden || references::name(it.entry.manifest)[0] == "Secret");
+        let is_hidden =
+            used.iter().any(|it| it.kind == EditKind::Hidden || references::name(it.entry.manifest)[0] == "Secret");
         return (is_hidden && has_predecessor).then(|| affecting(Opaque::Values.description(), true));
     }
     let kind = *new.opaque.first()?;
@@ -398,12 +450,12 @@ fn of_files<'a>(
 }
 
 /// Returns whether a file is among the inputs of a deployer with unknown objects, or in a directory among them.
-fn reads(deployer: &Deployer, file: &Path) -> bool {
+pub(super) fn reads(deployer: &Deployer, file: &Path) -> bool {
     deployer.inputs.contains(file) || !is_documentation(file) && file.ancestors().any(|it| deployer.inputs.contains(it))
 }
 
 /// Returns whether an unknown part can read a file that its deployer does not name.
-fn may_read(kind: Opaque, is_manifest: bool) -> bool {
+pub(super) fn may_read(kind: Opaque, is_manifest: bool) -> bool {
     match kind {
         Opaque::OtherTool => true,
         Opaque::Source | Opaque::Generator | Opaque::Field | Opaque::Values => is_manifest,
@@ -422,7 +474,7 @@ fn may_read(kind: Opaque, is_manifest: bool) -> bool {
 }
 
 /// Returns whether a file, relative to the top of its repository, only describes that repository.
-pub fn is_documentation(file: &Path) -> bool {
+pub(super) fn is_documentation(file: &Path) -> bool {
     // Helm renders every file among a chart's templates.
     let is_template = file.iter().any(|step| step == "templates") && !file.starts_with(".github");
     let is_metadata = |path: &Path| METADATA.iter().any(|start| files::name(path).starts_with(start));

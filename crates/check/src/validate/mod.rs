@@ -9,7 +9,7 @@ use crate::input::{Input, Manifest, is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_type};
 use crate::inventory::{
-    self, Deployer, Entry, Extent, Inventory, Method, Request, Retained, Site, Snapshot, Tool, Update,
+    self, Deployer, Entry, Extent, Inventory, Method, Removed, Request, Retained, Site, Snapshot, Tool, Update,
 };
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
@@ -49,7 +49,7 @@ impl Default for Options {
 pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> Result<Outcome, StartError> {
     let settings = Settings { options: options.clone(), ..Settings::default() };
     let files = &Snapshot::new();
-    let subject = |input| Subject { input, deployers: &[], skipped: &[], secrets: &[], files };
+    let subject = |input| Subject { input, deployers: &[], removed: &[], skipped: &[], secrets: &[], files };
     let check = Check {
         current: subject(input),
         previous: previous.map(subject),
@@ -75,6 +75,7 @@ pub(crate) type Judged = Vec<(Diagnostic, Judgement)>;
 struct Subject<'a> {
     input: &'a Input,
     deployers: &'a [Arc<Deployer>],
+    removed: &'a [Removed],
     skipped: &'a [Manifest],
     secrets: &'a [Value],
     files: &'a Snapshot,
@@ -119,9 +120,10 @@ impl Responses {
 impl<'a> Check<'a> {
     /// Reads the schema locations.
     pub fn new(current: &'a Inventory, previous: Option<&'a Inventory>, settings: &'a Settings) -> Self {
-        let subject = |Inventory { input, deployers, skipped, secrets, files, .. }: &'a Inventory| Subject {
+        let subject = |Inventory { input, deployers, removed, skipped, secrets, files, .. }: &'a Inventory| Subject {
             input,
             deployers,
+            removed,
             skipped,
             secrets,
             files,
@@ -173,6 +175,7 @@ impl<'a> Check<'a> {
             recreated: responses.recreated(),
             validated: entries.len(),
             files: current.files,
+            removed: current.removed,
             renderings,
             secrets,
             settings,

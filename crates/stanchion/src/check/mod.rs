@@ -211,14 +211,12 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if args.inventory {
         return Ok(print_inventory(&internal::read_repository(&sources), args.output));
     }
-    let previous =
-        read_previous(&mut sources, &args.previous, args.base.as_deref(), configuration.as_deref(), &mut settings);
-    let (previous, uncompared) = match previous {
-        Ok(previous) => previous,
+    let revisions =
+        read_revisions(&mut sources, &args.previous, args.base.as_deref(), configuration.as_deref(), &mut settings);
+    let (previous, current) = match revisions {
+        Ok(revisions) => revisions,
         Err(error) => return Ok(unusable(&error.to_string())),
     };
-    let mut current = internal::read_current(&sources, previous.as_ref());
-    current.input.findings.extend(uncompared);
     let report = validate(&current, previous.as_ref(), &settings, &worker_flags)?;
     let exit_code = print_report(&current, report, args.output, args.summary.as_deref());
     // The process is about to exit; freeing every object would only delay it.
@@ -226,20 +224,22 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     Ok(exit_code)
 }
 
-/// Reads the files of `--previous` or the revision of `--base`, and records how their names differ from the current ones.
-/// Also returns the findings about [`Revision::uncompared`].
-fn read_previous(
+/// Reads the files of `--previous` or the revision of `--base`, and then the current ones. Records how their names differ.
+/// The current findings include those about [`Revision::uncompared`].
+fn read_revisions(
     current: &mut Sources,
     paths: &[PathBuf],
     base: Option<&str>,
     configuration: Option<&Path>,
     settings: &mut Settings,
-) -> Result<(Option<Inventory>, Vec<Finding>), revision::Error> {
+) -> Result<(Option<Inventory>, Inventory), revision::Error> {
     let sources = Sources { require_coverage: current.require_coverage && settings.reviews, ..current.clone() };
     let Some(base) = base else {
         let prefixes = paths.iter().chain(&sources.paths).map(|path| path.join("").display().to_string());
         settings.path_prefixes = prefixes.collect();
-        return Ok(((!paths.is_empty()).then(|| internal::read_previous(&sources, paths)), Vec::new()));
+        let previous = (!paths.is_empty()).then(|| internal::read_previous(&sources, paths));
+        let inventory = internal::read_current(current, previous.as_ref());
+        return Ok((previous, inventory));
     };
     let revision = Revision::check_out(&sources, base)?;
     current.work_tree = Some(revision.top.clone());
@@ -252,9 +252,13 @@ fn read_previous(
     if !revision.is_merge_base {
         note!("this clone has no merge base, so later changes to {base} appear as reverted");
     }
-    let uncompared = revision.uncompared(&previous, &sources.paths, configuration)?;
+    let mut inventory = internal::read_current(current, Some(&previous));
+    let uncompared = revision.uncompared(current, &previous, &inventory, configuration)?;
     let findings = uncompared.iter().map(|(path, reason)| not_compared(path, reason, &mut settings.accepted));
-    Ok((Some(previous), findings.collect()))
+    inventory.input.findings.extend(findings);
+    // Whether the base advances is outside the change, so a pipeline can always accept it.
+    settings.accepted.retain(|name| name != base);
+    Ok((Some(previous), inventory))
 }
 
 /// Returns the finding about a path that could not be compared, and takes it from the `accepted` names.

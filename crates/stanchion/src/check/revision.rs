@@ -1,6 +1,6 @@
 //! Reads a repository as it was at a Git revision.
 
-use ::check::internal::{Configuration, Inventory, Sources, is_documentation};
+use ::check::internal::{Configuration, Inventory, Sources, may_interfere};
 use object::{Value, yaml};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -85,19 +85,22 @@ impl Revision {
     /// Returns the paths whose changes a comparison with the copy does not show, each with the reason and the remedy.
     pub fn uncompared(
         &self,
+        sources: &Sources,
         previous: &Inventory,
-        paths: &[PathBuf],
+        current: &Inventory,
         configuration: Option<&Path>,
     ) -> Result<Vec<(String, String)>, Error> {
+        let paths = &sources.paths;
         let reason = "the submodule has changed, which can delete data, and its previous commit is not available; fetch that commit";
         let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
         let reason = "the change removes or renames this path, which can delete data; check a directory that both revisions have";
         found.extend(
             self.former_paths(previous, paths).iter().map(|path| (path.display().to_string(), reason.to_owned())),
         );
-        if self.is_behind(paths)? {
-            let reason =
-                "the base has later changes to the checked paths, and the merged files can delete data; merge it first";
+        let arguments = ["diff", "-z", "--name-only", "--no-renames", &self.commit, &self.named.1, "--"];
+        let later = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
+        if may_interfere(sources, previous, current, &Vec::from_iter(later.split_terminator('\0').map(Path::new))) {
+            let reason = "the base has later changes to the inputs of this check, and the merged files can delete data; merge it first";
             found.push((self.named.0.clone(), reason.to_owned()));
         }
         let in_copy = |path: &PathBuf| {
@@ -122,15 +125,6 @@ impl Revision {
             found.push((file.display().to_string(), reason));
         }
         Ok(found)
-    }
-
-    /// Returns whether the named revision has changed a checked file since the merge base, apart from documentation.
-    fn is_behind(&self, paths: &[PathBuf]) -> Result<bool, Error> {
-        let checked = Vec::from_iter(paths.iter().flat_map(|path| path.canonicalize()));
-        let arguments = ["diff", "-z", "--name-only", "--no-renames", &self.commit, &self.named.1, "--"];
-        let changed = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
-        let mut inputs = changed.split_terminator('\0').map(Path::new).filter(|file| !is_documentation(file));
-        Ok(inputs.any(|file| checked.iter().any(|path| self.top.join(file).starts_with(path))))
     }
 
     /// Returns the removed paths with manifests that the same command may have named before the change. A new path can be
@@ -258,39 +252,4 @@ fn git(directory: &Path, arguments: &[&str], index: Option<&Path>) -> Result<Res
     let output = command.output().map_err(Error::NoGit)?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end().to_owned();
     Ok(if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    #[ignore = "needs git"]
-    fn only_a_later_change_to_a_checked_input_leaves_a_branch_behind() {
-        let directory = tempfile::tempdir().unwrap();
-        let top = directory.path().canonicalize().unwrap();
-        let run = |line: &str| git(&top, &Vec::from_iter(line.split(' ')), None).unwrap().unwrap();
-        let commit = |file: &str| {
-            std::fs::write(top.join(file), "").unwrap();
-            run("add -A");
-            run("-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false commit -qm a");
-            run("rev-parse HEAD")
-        };
-        run("init -q");
-        std::fs::create_dir(top.join("apps")).unwrap();
-        let first = commit("apps/a.yaml");
-        for (file, expected) in [("apps/README.md", false), ("other.yaml", false), ("apps/b.yaml", true)] {
-            let revision = Revision {
-                commit: first.clone(),
-                is_merge_base: true,
-                named: ("main".to_owned(), commit(file)),
-                unread: Vec::new(),
-                top: top.clone(),
-                copy: top.clone(),
-                _directory: tempfile::tempdir().unwrap(),
-            };
-            let found = revision.uncompared(&Inventory::default(), &[top.join("apps")], None).unwrap();
-            assert_eq!(found.iter().any(|(name, _)| name == "main"), expected, "{file}");
-        }
-    }
 }

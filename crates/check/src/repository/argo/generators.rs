@@ -55,8 +55,6 @@ pub(super) struct Generators<'a> {
     pub assumes_globbing: bool,
     /// The repository and the revision of each `git` generator.
     pub revisions: BTreeSet<String>,
-    /// Receives the directories and the files that `git` generators match, relative to the repository.
-    pub matches: &'a mut Vec<PathBuf>,
     /// Receives the parameter files that are not manifests.
     pub inputs: &'a mut HashSet<PathBuf>,
 }
@@ -161,7 +159,6 @@ impl Generators<'_> {
             self.select(&top, list(options, &["directories"]), |pattern| matching_directories(&top, pattern));
         for directory in directories.iter().filter(|it| is_visible(it)) {
             all.push(self.path_parameters(options, directory, None));
-            self.matches.push(directory.clone());
         }
         let rules = list(options, &["files"]);
         let selected = self.select(&top, rules, |pattern| matching_files(&top, pattern));
@@ -182,7 +179,6 @@ impl Generators<'_> {
                 );
                 all.push(parameters);
             }
-            self.matches.push(file);
         }
         if all.is_empty() { Err(Unavailable::NoMatch) } else { Ok(all) }
     }

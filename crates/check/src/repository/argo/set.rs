@@ -5,7 +5,7 @@ use super::generators::{CLUSTER_SELECTOR, Generators, Unavailable};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
-use crate::inventory::{Deployer, Opaque};
+use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use crate::repository::fields::{given, is_true, list, merge, scalar};
 use crate::repository::helm::Owner;
@@ -30,11 +30,11 @@ pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) -> String {
 }
 
 /// Returns the Applications. A generator that needs more than the repository yields the template as it is written.
-/// `set` receives the revisions for which the checkout stands in `git` generators, and the paths that those match.
+/// `revisions` receives the repositories and the revisions for which the checkout stands in `git` generators.
 pub(in crate::repository) fn generate(
     context: &Context<'_>,
     manifest: &Manifest,
-    set: &mut Deployer,
+    revisions: &mut BTreeSet<(String, String)>,
     build: &mut Build,
 ) -> Vec<Application> {
     let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec").unwrap_or(&Value::Null));
@@ -58,13 +58,12 @@ pub(in crate::repository) fn generate(
             is_approximate: false,
             assumes_globbing: false,
             revisions: BTreeSet::new(),
-            matches: &mut set.paths,
             inputs: &mut build.covered,
         };
         let parameters = generators.evaluate(generator);
         let Generators { syntax, assumes_cluster: is_open, is_approximate, assumes_globbing, revisions: read, .. } =
             generators;
-        set.revisions.extend(read.iter().map(|revision| (format!("{position} {revision}"), String::new())));
+        revisions.extend(read.iter().map(|revision| (format!("{position} {revision}"), String::new())));
         let common_doubt = (is_approximate || assumes_globbing).then_some(Doubt::UnknownParameters);
         let instantiate = |parameters: &Value| {
             let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());

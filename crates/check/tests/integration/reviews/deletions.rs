@@ -5,9 +5,12 @@ use super::*;
 #[test]
 fn another_spelling_of_a_destination_does_not_hide_pruning() {
     let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
-    for (destination, is_lost) in [("server: 'https://prod.example'", true), ("name: test", false)] {
+    for (destination, is_same) in [("server: 'https://prod.example'", true), ("name: test", false)] {
         let moved = APPLICATION.replace("name: prod", destination);
-        expect(&review(&files, &[("shop.yaml", &moved), ("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+        let report = review(&files, &[("shop.yaml", &moved), ("apps/a.yaml", CONFIG_MAP)]);
+        expect(&report, "data loss", true);
+        // In a cluster that it leaves, it prunes only if it sees the new files before its new destination.
+        expect(&report, "keeps running", !is_same);
         expect(&review(&files, &[("shop.yaml", &moved)]), "data loss", false);
     }
 }
@@ -114,9 +117,13 @@ fn a_deployer_still_prunes_when_its_parent_is_renamed() {
 fn an_orphaned_deployer_keeps_pruning() {
     let parent = parent().replace("prune: true", "prune: false");
     let old = repository(&[("root.yaml", &parent), ("children/a.yaml", APPLICATION), ("apps/a.yaml", CLAIM)]);
-    for (file, is_reported) in
-        [(("apps/a.yaml", CONFIG_MAP), true), (("apps/a.yaml", CLAIM), false), (("README", ""), false)]
-    {
+    let hook = CLAIM.replace("name: data", "name: data, annotations: {argocd.argoproj.io/hook: PreSync}");
+    for (file, is_reported) in [
+        (("apps/a.yaml", CONFIG_MAP), true),
+        (("apps/a.yaml", &hook), true),
+        (("apps/a.yaml", CLAIM), false),
+        (("README", ""), false),
+    ] {
         let new = repository(&[("root.yaml", &parent), ("children/a.yaml", CONFIG_MAP), file]);
         expect(&compare(old.path(), new.path()), "keeps running", is_reported);
     }

@@ -155,3 +155,29 @@ fn an_application_that_is_not_updated_may_still_prune() {
         expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), r#""severity":"warning""#, false);
     }
 }
+
+#[test]
+fn the_labels_of_a_cluster_can_be_in_the_template_of_its_secret() {
+    let set = application_set("{clusters: {selector: {matchLabels: {env: prod}}}}");
+    let metadata = "metadata: {name: paris, labels: {argocd.argoproj.io/secret-type: cluster, env: prod}}";
+    for secret in [
+        format!("{{apiVersion: v1, kind: Secret, {metadata}}}"),
+        format!(
+            "{{apiVersion: bitnami.com/v1alpha1, kind: SealedSecret, metadata: {{name: a}}, spec: {{template: {{{metadata}}}}}}}"
+        ),
+        format!(
+            "{{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {{name: a}}, spec: {{target: {{template: {{{metadata}}}}}}}}}"
+        ),
+    ] {
+        let repository = secret.replace("cluster", "repository");
+        for (old, new, expected) in [
+            (&secret, secret.replace("prod", "production"), &["warning"][..]),
+            (&secret, secret.replace("argocd.argoproj.io/secret-type: cluster, ", ""), &["warning"]),
+            (&repository, repository.replace("prod", "production"), &[]),
+        ] {
+            let [old, new] = [old, &new].map(|secret| format!("{set}---\n{secret}"));
+            let report = review(&[("set.yaml", &old), ("apps/a.yaml", CLAIM)], &[("set.yaml", &new)]);
+            assert_eq!(severities(&report, "the clusters that a generator selects"), expected, "{report}");
+        }
+    }
+}

@@ -126,3 +126,113 @@ fn a_failed_release_deletes_the_claim_that_it_has_adopted() {
         assert_eq!(report.contains("release adopts it"), is_lost, "{setting}: {report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_deployer_that_is_deleted_without_its_objects_can_still_prune() {
+    let flux = FLUX.replace("prune: true", "prune: true\n  deletionPolicy: Orphan");
+    let suspended = flux.replace("prune: true", "prune: true\n  suspend: true");
+    let passive = APPLICATION.replace("prune: true", "prune: false");
+    for (deployer, prunes) in [(APPLICATION, true), (&flux, true), (&suspended, false), (&passive, false)] {
+        let renamed = |name: &str, path: &str| {
+            let named =
+                deployer.replace("{name: shop,", "{name: apps,").replace("{name: apps,", &format!("{{name: {name},"));
+            named.replace("apps", path)
+        };
+        let [web, db] = [renamed("web", "apps"), renamed("db", "db")];
+        let old = repository(&[("a.yaml", deployer), ("apps/a.yaml", CONFIG_MAP), ("apps/b.yaml", CLAIM)]);
+        let split = [("b.yaml", &*web), ("c.yaml", &db), ("apps/a.yaml", CONFIG_MAP), ("db/b.yaml", CLAIM)];
+        expect(&compare(old.path(), repository(&split).path()), "data loss", prunes);
+
+        let edited = CLAIM.replace("1Gi", "2Gi");
+        let in_place = [("b.yaml", &*web), ("apps/a.yaml", CONFIG_MAP), ("apps/b.yaml", &edited)];
+        let without_path = [("c.yaml", &*db), ("db/a.yaml", CONFIG_MAP), ("db/b.yaml", CLAIM)];
+        for files in [in_place, without_path] {
+            expect(&compare(old.path(), repository(&files).path()), "keeps running", false);
+        }
+    }
+}
+
+#[test]
+fn a_generated_application_that_preserves_its_objects_can_still_prune() {
+    let set = "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: all, namespace: argocd}
+spec:
+  syncPolicy: {preserveResourcesOnDeletion: true}
+  generators: [{list: {elements: [{name: shop, path: apps}]}}]
+  template:
+    metadata: {name: '{{name}}'}
+    spec:
+      source: {path: '{{path}}'}
+      destination: {name: prod, namespace: default}
+      syncPolicy: {automated: {prune: true}}
+";
+    let split = set.replace("{name: shop, path: apps}", "{name: web, path: apps}, {name: db, path: db}");
+    let files = [("set.yaml", set), ("apps/a.yaml", CLAIM), ("apps/b.yaml", CONFIG_MAP)];
+    expect(&review(&files, &[("set.yaml", &split), ("apps/a.yaml", ""), ("db/a.yaml", CLAIM)]), "data loss", true);
+    expect(&review(&files, &[("set.yaml", &set.replace("name: shop", "name: web"))]), "keeps running", false);
+}
+
+#[test]
+fn a_deleted_parent_can_still_prune_its_child() {
+    let shop = application("shop", "apps");
+    let files = [
+        ("argo/a.yaml", &*parent()),
+        ("children/a.yaml", CONFIG_MAP),
+        ("children/b.yaml", &shop),
+        ("apps/a.yaml", CLAIM),
+    ];
+    let renamed = parent().replace("name: root", "name: other");
+    expect(&review(&files, &[("argo/a.yaml", &renamed)]), "data loss", false);
+    let edits = [("argo/a.yaml", &*renamed), ("children/b.yaml", ""), ("argo/b.yaml", &shop)];
+    expect(&review(&files, &edits), "data loss", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_orphaned_kustomization_builds_the_new_files() {
+    let root = FLUX.replace("name: apps", "name: root").replace("./apps", "./children").replace("true", "false");
+    let set = STATEFUL_SET.replace("${V}", "2");
+    let files = [("root.yaml", &*root), ("children/a.yaml", FLUX), ("apps/a.yaml", CLAIM), ("apps/b.yaml", &set)];
+    for (edit, expected) in [
+        (("apps/kustomization.yaml", "resources: [b.yaml]"), &["warning"][..]),
+        (("apps/.sourceignore", "a.yaml"), &["warning"]),
+        (("apps/b.yaml", &set.replace("replicas: 2", "replicas: 1")), &["warning"]),
+        (("apps/kustomization.yaml", "resources: [a.yaml, b.yaml]"), &[]),
+    ] {
+        let report = review(&files, &[("children/a.yaml", CONFIG_MAP), edit]);
+        assert_eq!(severities(&report, "keeps running"), expected, "{edit:?}: {report}");
+    }
+}
+
+#[test]
+fn an_orphaned_release_is_upgraded_without_its_optional_values() {
+    let root = APPLICATION.replace("default", "shop");
+    let release = RELEASE.replace("GitRepository", "HelmRepository");
+    let release = release.replacen("shop}", "shop, annotations: {argocd.argoproj.io/sync-options: Prune=false}}", 1);
+    let values = format!("{CONFIG_MAP}data: {{values.yaml: 'keep: true'}}");
+    for is_optional in [true, false] {
+        let release = format!("{release}  valuesFrom: [{{kind: ConfigMap, name: settings, optional: {is_optional}}}]");
+        let files = [("root.yaml", &*root), ("apps/a.yaml", &release), ("apps/b.yaml", &values), ("apps/c.yaml", JOB)];
+        expect(&review(&files, &[("apps/a.yaml", ""), ("apps/b.yaml", "")]), "keeps running", is_optional);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_root_prunes_the_file_that_a_new_kustomization_leaves_to_a_child() {
+    let team = application("team", "argo, directory: {include: shop.yaml}");
+    let files = [("argo/shop.yaml", &*application("shop", "apps")), ("apps/a.yaml", CLAIM)];
+    let edits = [("argo/team.yaml", &*team), ("argo/kustomization.yaml", "resources: [team.yaml]")];
+    expect(&review(&files, &edits), "data loss", true);
+    expect(&review(&files, &[("argo/kustomization.yaml", "resources: [shop.yaml]")]), "data loss", false);
+}
+
+#[test]
+fn an_application_without_a_namespace_is_in_that_of_argo_cd() {
+    let named = application("shop", "apps");
+    let files = [("a.yaml", &*named.replace("namespace: argocd, ", "")), ("apps/a.yaml", CLAIM)];
+    expect(&review(&files, &[("a.yaml", &named)]), "recreate", false);
+    expect(&review(&files, &[("a.yaml", &named.replace("namespace: argocd", "namespace: team"))]), "data loss", true);
+}

@@ -347,3 +347,22 @@ fn a_field_that_is_not_modelled_counts_outside_a_deployer_too() {
         expect(&review(&files, &[(file, text)]), "not compared: Application", is_reported);
     }
 }
+
+#[test]
+fn an_edit_can_make_a_controller_delete_its_data() {
+    let database = "{apiVersion: postgresql.cnpg.io/v1, kind: Database, metadata: {name: a}, spec: {ensure: present}}";
+    let generated = "{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: a},
+        spec: {target: {}, dataFrom: [{sourceRef: {generatorRef: {kind: Password, name: a}}}]}}";
+    let copied = generated.replace("generatorRef", "storeRef");
+    for (old, [from, to], expected) in [
+        (database, ["present", "absent"], &["warning"][..]),
+        (database, ["ensure: present", "owner: absent"], &[]),
+        (generated, ["target: {}", "target: {name: b}"], &["warning"]),
+        (generated, ["target: {}", "target: {name: a}"], &[]),
+        (&copied, ["target: {}", "target: {name: b}"], &[]),
+    ] {
+        let report =
+            review(&[("a.yaml", APPLICATION), ("apps/a.yaml", old)], &[("apps/a.yaml", &old.replace(from, to))]);
+        assert_eq!(severities(&report, "that a controller creates"), expected, "{report}");
+    }
+}

@@ -757,3 +757,40 @@ fn a_checked_path_cannot_be_renamed_or_removed_unnoticed() {
         assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_branch_is_behind_only_if_both_sides_change_an_input() {
+    let [map, other] = [config_map("a"), config_map("b")];
+    let edit = ("apps/a.yaml", &*(map.clone() + "data: {a: b}"));
+    for (later, own, arguments, is_behind) in [
+        (("apps/b.yaml", &*other), edit, "clusters", true),
+        (("apps/b.yaml", &other), edit, "apps", true),
+        (("base/a.yaml", &config_map("c")), edit, "clusters", true),
+        ((".sourceignore", "a.yaml"), edit, "clusters", true),
+        (("apps/b.yaml", &other), ("README.md", ""), ".", false),
+        (("apps/README.md", ""), edit, ".", false),
+        (("other.yaml", &other), edit, "apps", false),
+        (("terraform/main.tf", ""), edit, ".", false),
+        (("terraform/main.tf", ""), edit, "--accept later .", false),
+        (("vendor/b.yaml", &other), edit, "--exclude vendor .", false),
+    ] {
+        let repository = Repository::new(&[
+            ("clusters/a.yaml", &format!("{}---\n{}", flux("apps", "apps", PRUNE), flux("web", "overlay", PRUNE))),
+            ("apps/a.yaml", &map),
+            ("overlay/kustomization.yaml", "resources: [../base/a.yaml]"),
+            ("base/a.yaml", &config_map("web")),
+        ]);
+        repository.commit();
+        repository.write(later.0, later.1);
+        repository.commit();
+        for line in ["branch later", "checkout -q --detach HEAD~"] {
+            assert!(repository.command("git").args(line.split(' ')).status().unwrap().success());
+        }
+        repository.write(own.0, own.1);
+        let output = repository.command(PROGRAM).args(["check", "--base", "later"]).args(arguments.split(' ')).output();
+        let text = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert_eq!(text.contains("unknown later"), is_behind, "{later:?} {own:?} {arguments}: {text}");
+        assert!(!text.contains("no change is named"), "{text}");
+    }
+}
