@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `defaults`, `external`, `injects-ca`, `needs-crd`, `one-replica`
-and `token` select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `defaults`, `execs`, `external`, `injects-ca`, `loses-lease`,
+`needs-crd`, `one-replica` and `token` select other correct behavior.
 """
 
 import base64
@@ -18,6 +18,7 @@ from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+PODS = "/api/v1/namespaces/default/pods"
 PROCESS_ID = os.urandom(8).hex()
 
 reconciled: dict[str, int] = {}
@@ -56,7 +57,7 @@ def reconcile(database: Json) -> None:
             send("DELETE", f"{CLAIMS}/{name}", tolerated=404)
         send("POST", CLAIMS, {"metadata": {"name": name}, "spec": CLAIM_SPEC}, tolerated=409)
     if "kills-pods" in BUGS and uid not in reconciled:
-        send("DELETE", "/api/v1/namespaces/default/pods")
+        send("DELETE", PODS)
         template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
@@ -76,8 +77,21 @@ def reconcile(database: Json) -> None:
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": ["example.com/backup"]}})
     if "rejected" in BUGS or ("rejected-edit" in BUGS and data.get("replicas") != "1"):
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
+    if "execs" in BUGS:
+        ask_pod(database)
     if "ignores-conflict" in BUGS:
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"phase": "Ready"}}, tolerated=409)
+
+
+def ask_pod(database: Json) -> None:
+    """Runs a command in the Pod of a Database once it has started. Until that succeeds, the Database is not ready."""
+    name = database["metadata"]["name"]
+    if "status" not in database:
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": False}})
+    if not (pod := find(f"{PODS}/{name}")):
+        send("POST", PODS, {"metadata": {"name": name}, "spec": {"containers": [{"name": "db", "image": "db"}]}})
+    elif pod["status"]["phase"] == "Running":
+        send("POST", f"{PODS}/{name}/exec?command=ping&stdout=true")
 
 
 def report_external_work(database: Json) -> None:
@@ -136,6 +150,9 @@ def main() -> None:
         token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID}}
         send("POST", SECRETS, token, tolerated=409)
         send("PUT", f"{SECRETS}/token", token)
+    if "loses-lease" in BUGS and Path(os.environ["LEASE_LOSSES"]).read_text():
+        os.truncate(os.environ["LEASE_LOSSES"], os.path.getsize(os.environ["LEASE_LOSSES"]) - 1)
+        raise SystemExit("failed to renew lease default/operator: context deadline exceeded")
     if "sweeps" in BUGS:
         sweep()
     while True:

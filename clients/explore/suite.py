@@ -86,6 +86,15 @@ def test_an_exit_is_a_finding(work: Path) -> None:
     expect((work / "1.log").read_text(), "secrets: 500")
 
 
+def test_a_lost_leader_election_is_no_finding(work: Path) -> None:
+    scenario = {"operator": "./settings.py loses-lease", "steps": ["small.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+    for losses, code, message in [(2, 0, ""), (3, 2, "keeps losing its leader election")]:
+        (work / "losses").write_text("x" * losses)
+        expect(explore(work, code, f"--replay={work}/replay", "--jobs=1", LEASE_LOSSES=f"{work}/losses").stderr, message)
+        assert not (work / "losses").read_text()
+
+
 def test_an_early_recreation_waits_for_the_finalizer(work: Path) -> None:
     expect(replay(work, 0, "", "small.yaml delete:small.yaml small.yaml", step=2, earlyStep=True, fault={"type": "downtime"}), "Tested 1 of 1")
 
@@ -110,6 +119,34 @@ def test_rejected_work_is_no_result_unless_it_is_accepted(work: Path) -> None:
     expect(error.attrib["message"], "`create configmaps` (422", "--accept rejected")
     report = json.loads(inject(work, 0, "rejected", {"type": "restart"}, "-ojson", "--accept=rejected"))
     assert report["verdict"] == "pass" and "422" in report["warnings"][0], report
+
+
+def test_an_operator_that_talks_to_its_pods_is_explored_with_pending_ones(work: Path) -> None:
+    report = json.loads(inject(work, 2, "execs", {"type": "restart"}, "-ojson"))
+    expect(" ".join(doubt["message"] for doubt in report["doubts"]), "`create pods/exec`", "pass --pending-pods")
+    report = json.loads(inject(work, 0, "execs", {"type": "restart"}, "-ojson", "--pending-pods"))
+    expect(" ".join(report["warnings"]), "no Pod has started")
+    [finding] = json.loads(inject(work, 1, "execs new-id", {"type": "restart"}, "-ojson", "--pending-pods"))["findings"]
+    expect(explore(work, 1, "--replay", finding["replay"]).stdout, "gets a new value for data.id")
+
+
+def test_pending_pods_do_not_excuse_missing_work(work: Path) -> None:
+    report = json.loads(inject(work, 2, "external fails", {"type": "restart"}, "-ojson", "--pending-pods"))
+    assert [doubt["limit"] for doubt in report["doubts"]] == ["missing-work"], report
+
+
+def test_a_claim_can_grow_only_with_a_new_flag(work: Path) -> None:
+    steps = ["small.yaml"]
+    for size in ["1Gi", "2Gi"]:
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+        claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": spec}
+        (work / f"{size}.json").write_text(json.dumps(claim))
+        steps.append(f"{work}/{size}.json")
+    scenario = {"operator": "./settings.py", "steps": steps}
+    perturbation = {"step": 1, "fault": {"type": "downtime"}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 1, "scenario": scenario, "perturbation": perturbation}))
+    expect(explore(work, 2, f"--replay={work}/replay").stderr, "must support resize")
+    explore(work, 0, f"--replay={work}/replay", "--invariant=true")
 
 
 def test_an_error_is_reported_in_every_format(work: Path) -> None:

@@ -58,6 +58,7 @@ pub struct Context {
     node_settings: Option<Arc<NodeSettings>>,
     autoscaler_settings: Option<AutoscalerSettings>,
     semantics: Semantics,
+    expands_volumes: bool,
 }
 
 impl std::fmt::Debug for Context {
@@ -81,6 +82,7 @@ impl Context {
             node_settings: None,
             autoscaler_settings: None,
             semantics: Semantics::default(),
+            expands_volumes: false,
         }
     }
 
@@ -114,6 +116,12 @@ impl Context {
         Context { semantics, ..self }
     }
 
+    /// Returns a context whose default StorageClass allows volume expansion under any semantics.
+    #[doc(hidden)]
+    pub fn with_volume_expansion(self) -> Self {
+        Context { expands_volumes: true, ..self }
+    }
+
     /// Returns the context with a wrapper around the transport of its requests. Call this before any cache is opened.
     #[doc(hidden)]
     pub fn wrap_transport(self, wrap: impl FnOnce(Arc<dyn Transport>) -> Arc<dyn Transport>) -> Self {
@@ -135,6 +143,11 @@ impl Context {
     /// Returns how the simulation treats the constraints that release 0.4 ignores, or `None` if it ignores them too.
     pub(crate) fn constraint_mode(&self) -> Option<KubeletMode> {
         (self.semantics >= Semantics::V0_5).then_some(self.kubelet_mode)
+    }
+
+    /// Returns whether the default StorageClass allows volume expansion.
+    pub(crate) fn expands_volumes(&self) -> bool {
+        self.expands_volumes || self.constraint_mode().is_some()
     }
 
     /// Returns the preferred version of a kind, if the server serves any.

@@ -32,7 +32,19 @@ pub enum Error {
     Interrupted,
 }
 
+/// The operator has exited because its own clock ended its lease, which says nothing about its work.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the operator keeps losing its leader election; turn that off, or lower --jobs if the machine is overloaded, \
+    or allow it to update its Lease"
+)]
+pub(crate) struct LostElection;
+
 impl Error {
+    pub(crate) fn is_lost_election(&self) -> bool {
+        matches!(self, Error::Rig(cause) if cause.is::<LostElection>())
+    }
+
     pub(crate) fn input(path: &Path, cause: impl Into<Cause>) -> Error {
         Error::Input(path.to_owned(), cause.into())
     }

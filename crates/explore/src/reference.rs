@@ -10,24 +10,10 @@ use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The perturbations that a sequence gets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Faults {
-    All,
-    /// Only crashes and stale restarts between complete steps. Another sequence tests the handling of errors.
-    Restarts,
-}
-
-impl Faults {
-    pub fn includes(self, perturbation: &Perturbation) -> bool {
-        let is_restart = matches!(perturbation.fault, Fault::Crash { .. } | Fault::StaleRestart { .. });
-        self == Faults::All || is_restart && !perturbation.early_step
-    }
-}
-
 pub(crate) struct Reference {
     pub sequence: Sequence,
-    pub faults: Faults,
+    /// The first step whose faults are extra: it gets only crashes and stale restarts, as far as the time allows.
+    first_extra: Option<usize>,
     /// At least one complete run.
     pub runs: RwLock<Vec<Recording>>,
     /// For each step, a run of its `alternative`, once one was needed.
@@ -37,11 +23,23 @@ pub(crate) struct Reference {
 impl Reference {
     pub fn new(sequence: Sequence, runs: Vec<Recording>) -> Reference {
         let alternatives = sequence.actions.iter().map(|_| Mutex::default()).collect();
-        Reference { sequence, faults: Faults::All, runs: RwLock::new(runs), alternatives }
+        Reference { sequence, first_extra: None, runs: RwLock::new(runs), alternatives }
     }
 
-    pub fn with_faults(self, faults: Faults) -> Reference {
-        Reference { faults, ..self }
+    pub fn with_extra_from(self, step: usize) -> Reference {
+        Reference { first_extra: Some(step), ..self }
+    }
+
+    /// Returns whether a pass does not need a perturbation.
+    pub fn is_extra(&self, perturbation: &Perturbation) -> bool {
+        self.first_extra.is_some_and(|step| perturbation.last_step() >= step)
+    }
+
+    /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them.
+    pub fn includes(&self, perturbation: &Perturbation) -> bool {
+        let is_restart = matches!(perturbation.fault, Fault::Crash { .. } | Fault::StaleRestart { .. });
+        perturbation.last_step() >= self.sequence.first_new
+            && (!self.is_extra(perturbation) || is_restart && !perturbation.early_step)
     }
 
     /// Returns the number of steps before the first command that changes an object. Up to there, the manifests

@@ -113,9 +113,11 @@ fn excerpt(run: &Recording, has_trigger: bool) -> Vec<String> {
     lines
 }
 
+/// The remedy for an operator that waits for an answer from a Pod.
+pub(crate) const PODS: &str = "pass --pending-pods if the operator talks to its Pods, which are simulated";
+
 /// Explains why an undisturbed run cannot serve as a reference.
 pub(crate) fn unusable(run: &Recording) -> Error {
-    const PODS: &str = "Pods are simulated, so an operator that has to talk to its Pods cannot be explored";
     let mut reason = match run.symptoms.first() {
         None if !run.unresolved.is_empty() => "the operator changed nothing in any step".to_owned(),
         None => "the operator changed nothing in any step.\nCheck that it watches the namespace of the manifests, \
@@ -130,10 +132,10 @@ pub(crate) fn unusable(run: &Recording) -> Error {
         }
         Some(Symptom::Unsettled { change }) => format!(
             "the cluster did not settle within --timeout; the last change was: {change}.\n\
-            If that is intended, leave it out with --ignore KIND:FIELD.\n{PODS}"
+            If that is intended, leave it out with --ignore KIND:FIELD, or {PODS}"
         ),
         Some(Symptom::Stuck { object, finalizers }) => {
-            format!("the deletion of {object} is stuck on {finalizers}.\nRaise --settle if it takes longer.\n{PODS}")
+            format!("the deletion of {object} is stuck on {finalizers}.\nRaise --settle if it takes longer, or {PODS}")
         }
         Some(symptom @ Symptom::StepFailed { step, message }) if symptom.is_rejected_step() => {
             format!("step `{step}`: {message}")

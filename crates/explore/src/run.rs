@@ -4,11 +4,13 @@
 //! so a loaded machine makes a run slower without changing its result.
 
 use crate::checks::Strictness;
+use crate::error::LostElection;
 use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
 use crate::rig::{
-    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Topic, User, Watches,
+    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Template, Topic, User,
+    Watches,
 };
 use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
@@ -32,6 +34,8 @@ const REACTION: Duration = Duration::from_millis(600);
 const KOPF_BACKOFF: Duration = Duration::from_secs(60);
 /// The number of additional writes after which a fault ends, because a stale cache can cause an endless loop.
 const MAX_EXTRA_WRITES: usize = 20;
+/// How often a run is started if the operator loses its leader election.
+const ELECTIONS: usize = 3;
 const LOG: &str = "operator.log";
 
 /// The state that the runs of an exploration share.
@@ -112,8 +116,21 @@ impl Runner<'_> {
         self.record(actions, Some(guide), None, self.scenario.timing.patience)
     }
 
-    /// Runs the steps. Even the expected state has to last for `last_hold` after the last one.
+    /// Runs the steps until the operator stays the leader. On a loaded machine, the server can answer too late for that.
     fn record(
+        &self,
+        actions: &[Action],
+        guide: Option<&Guide>,
+        trial: Option<Trial<'_>>,
+        last_hold: Duration,
+    ) -> Result<Recording, Error> {
+        let mut results = (0..ELECTIONS).map(|_| self.record_once(actions, guide, trial, last_hold));
+        let result = results.find(|result| !result.as_ref().is_err_and(Error::is_lost_election));
+        result.unwrap_or_else(|| Err(Error::Rig(LostElection.into())))
+    }
+
+    /// Runs the steps. Even the expected state has to last for `last_hold` after the last one.
+    fn record_once(
         &self,
         actions: &[Action],
         guide: Option<&Guide>,
@@ -128,10 +145,10 @@ impl Runner<'_> {
             let endpoint = endpoint.transpose().map_err(Error::Rig)?;
             let routing = endpoint.as_ref().map(Endpoint::routing).unwrap_or_default();
             let rules = self.rules.clone().with_literals(&inputs::text(actions));
-            let cluster =
-                Cluster::start(self.environment, self.scenario, rules, monitor, routing, directory.path(), number)
-                    .await
-                    .map_err(Error::Rig)?;
+            let template = Template { environment: self.environment, scenario: self.scenario, checks: self.checks };
+            let cluster = Cluster::start(template, rules, monitor, routing, directory.path(), number)
+                .await
+                .map_err(Error::Rig)?;
             let (user, log) = (User::new(directory.path().join("step.log")), directory.path().join(LOG));
             let (operator, clock, checkpoints, activities) = Default::default();
             let mut run = Run {
@@ -543,6 +560,9 @@ impl Run<'_> {
         let has_stepped = self.user.advance(&self.cluster)?;
         tokio::time::sleep(TICK).await;
         if let Some(status) = self.operator.as_mut().and_then(Process::exit_status) {
+            if rig::has_lost_election(&self.log) {
+                return Err(Error::Rig(LostElection.into()).into());
+            }
             return Err(Stop::Diverged(vec![Symptom::Exited { status: status.to_string() }]));
         }
         let loads = [self.operator.as_mut().map(Process::load).unwrap_or_default(), self.user.load()];

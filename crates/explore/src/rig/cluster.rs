@@ -2,10 +2,11 @@
 
 use super::interceptor::Interceptor;
 use super::journal::Journal;
+use crate::checks::Strictness;
 use crate::error::Cause;
 use crate::invariant::Monitor;
 use crate::state::Rules;
-use crate::{Error, Scenario};
+use crate::{Checks, Error, Scenario};
 use apiserver::Server;
 use apiserver::admission::Chain;
 use apiserver::admission::policies::Policies;
@@ -31,6 +32,10 @@ use tokio::sync::watch;
 const USER: &str = "user";
 const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
 const MAX_TRACE: u64 = 64 << 20;
+/// The time that a Pod takes to start, and that the container of a Job runs.
+const POD_DELAY: Duration = Duration::from_millis(100);
+/// A time that no run lasts.
+const NEVER: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// The environment that all runs share.
 pub struct Environment {
@@ -42,6 +47,13 @@ pub struct Environment {
     pub authority: String,
     /// The key that signs ServiceAccount tokens, in PEM.
     pub signing_key: String,
+}
+
+/// The settings that all clusters of an exploration have in common.
+pub(crate) struct Template<'a> {
+    pub environment: &'a Environment,
+    pub scenario: &'a Scenario,
+    pub checks: &'a Checks,
 }
 
 pub(crate) struct Cluster {
@@ -57,8 +69,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts the server of the run with this number. It writes its trace and the kubeconfigs to `directory`.
     pub async fn start(
-        environment: &Environment,
-        scenario: &Scenario,
+        Template { environment, scenario, checks }: Template<'_>,
         rules: Rules,
         monitor: Monitor,
         routing: Routing,
@@ -76,6 +87,7 @@ impl Cluster {
         let run = trace::record::Run { store: id.clone(), id, started, ..Default::default() };
         server.start_trace(Tracer::new(trace::Writer::create(directory, run, MAX_TRACE)?, Box::new(|_| false))?);
 
+        let strictness = rules.strictness;
         let interceptor =
             Arc::new(Interceptor::new(server.clone(), Journal::open(&*store, rules, monitor).await?, USER)?);
         let authenticator = Authenticator { tokens: server.tokens().clone(), anonymous: false };
@@ -89,11 +101,9 @@ impl Cluster {
         let (serving, stopped) = watch::channel(false);
         tokio::spawn(listener.serve(interceptor.clone(), stopped, Duration::ZERO));
 
-        let delay = Duration::from_millis(100);
-        let simulated = Simulated { pod_start: delay, pod_run: delay, ..Simulated::default() };
-        let settings = Settings { root_ca: environment.authority.clone(), simulated, ..Settings::default() };
         let transport = Arc::new(InProcess::controller_manager(server.clone()));
-        let context = Context::new(server, settings).wrap_transport(|_| Arc::new(Borrowed(Arc::downgrade(&transport))));
+        let context = new_context(server, environment, checks, strictness)
+            .wrap_transport(|_| Arc::new(Borrowed(Arc::downgrade(&transport))));
         let running = (controllers::start(&context, |_| true), transport);
         let user = UserInfo { name: USER.to_owned(), groups: vec![auth::MASTERS.to_owned()], ..UserInfo::default() };
         let client = Client::new(Arc::new(AsUser(interceptor.clone(), user.authenticated()))).with_user_agent(USER);
@@ -128,6 +138,18 @@ impl client::Transport for AsUser {
             let Ok(body) = body.collect().await;
             Ok(http::Response::from_parts(parts, client::whole(body.to_bytes())))
         })
+    }
+}
+
+/// Returns the context of the built-in controllers.
+fn new_context(server: Arc<Server>, environment: &Environment, checks: &Checks, strictness: Strictness) -> Context {
+    let pod_start = if checks.pending_pods { NEVER } else { POD_DELAY };
+    let simulated = Simulated { pod_start, pod_run: POD_DELAY, ..Simulated::default() };
+    let settings = Settings { root_ca: environment.authority.clone(), simulated, ..Settings::default() };
+    match strictness {
+        Strictness::Lenient => Context::new(server, settings),
+        // Otherwise the server would reject what the operator does after an edit of a volume's size.
+        Strictness::Strict => Context::new(server, settings).with_volume_expansion(),
     }
 }
 

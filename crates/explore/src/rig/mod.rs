@@ -9,10 +9,11 @@ mod rejections;
 mod user;
 mod webhooks;
 
-pub(crate) use cluster::Cluster;
 pub use cluster::Environment;
+pub(crate) use cluster::{Cluster, Template};
 pub(crate) use interceptor::Watches;
 pub(crate) use journal::{Activity, Line, Topic, Write};
-pub(crate) use process::{Load, Process, last_lines};
+pub(crate) use process::{Load, Process, has_lost_election, last_lines};
+pub(crate) use rejections::needs_container;
 pub(crate) use user::{StepError, User, delete, perform};
 pub(crate) use webhooks::{Certificate, Endpoint, remove_ca_bundles};

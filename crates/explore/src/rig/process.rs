@@ -148,6 +148,11 @@ fn numbers(directory: &str) -> impl Iterator<Item = i32> + use<> {
     fs::read_dir(directory).into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
 }
 
+/// Returns whether the end of a log has the message of client-go for a leader that could not renew its lease in time.
+pub(crate) fn has_lost_election(log: &Path) -> bool {
+    last_lines(log, usize::MAX).iter().any(|line| line.to_lowercase().contains("failed to renew lease"))
+}
+
 /// Returns the end of a log.
 pub(crate) fn last_lines(log: &Path, count: usize) -> Vec<String> {
     let mut bytes = Vec::new();

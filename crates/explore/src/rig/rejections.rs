@@ -13,6 +13,13 @@ const CACHE_LAG: Duration = Duration::from_millis(200);
 /// The fields of a patch that only select its object.
 const IDENTITY: [&str; 6] =
     [".apiVersion", ".kind", ".metadata.name", ".metadata.namespace", ".metadata.resourceVersion", ".metadata.uid"];
+/// The subresources that connect to a container.
+const CONNECTIONS: [&str; 4] = ["exec", "attach", "portforward", "proxy"];
+
+/// Returns whether the descriptions of some requests include one that only a container can answer.
+pub(crate) fn needs_container(descriptions: &str) -> bool {
+    CONNECTIONS.iter().any(|subresource| descriptions.contains(&format!("/{subresource}`")))
+}
 
 /// A request of the operator, with its result.
 pub(super) struct Attempt<'a> {
@@ -64,7 +71,7 @@ impl Attempt<'_> {
     pub fn is_rejected(&self) -> bool {
         let subresource = self.resource.split_once('/').map(|(_, subresource)| subresource);
         match self.status.as_u16() {
-            _ if matches!(subresource, Some("exec" | "attach" | "portforward" | "proxy")) => true,
+            _ if subresource.is_some_and(|name| CONNECTIONS.contains(&name)) => true,
             400 | 403 | 405 | 413 | 415 | 422 | 500 => true,
             // The namespace or the CRD does not exist.
             404 => self.verb == Verb::Create && subresource.is_none(),

@@ -4,8 +4,8 @@ use super::{Search, uses_samples};
 use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
 use crate::reference::{self, Reference};
-use crate::report::{obstacle, rejections};
-use crate::rig::Activity;
+use crate::report::{PODS, obstacle, rejections};
+use crate::rig::{self, Activity};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::verdict::missing_work;
@@ -42,7 +42,11 @@ impl Search<'_> {
         for request in &runs[0].tolerated {
             self.outcome.lock().hints.insert(format!("the operator keeps repeating {request} without any fault"));
         }
-        let never_ready = evidence::never_ready(&runs[0].checkpoints, self.runner.rules.strictness);
+        let mut never_ready = evidence::never_ready(&runs[0].checkpoints, self.runner.rules.strictness);
+        if self.checks.pending_pods {
+            self.warn("no Pod has started because of --pending-pods, so the work that follows was not explored".into());
+            never_ready.clear();
+        }
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         let has_findings = !self.outcome.lock().report.findings.is_empty();
         // A finding can cut the steps short, and a resource that is never ready has its own doubt.
@@ -61,9 +65,7 @@ impl Search<'_> {
             }
         }
         for id in never_ready {
-            let remedy = obstacle(&runs[0]).unwrap_or_else(|| {
-                "raise --settle, unless the operator has to talk to its Pods, which are simulated".to_owned()
-            });
+            let remedy = obstacle(&runs[0]).unwrap_or_else(|| format!("raise --settle, or {PODS}"));
             let message = format!("{id} never became ready; {remedy}");
             // A derived sequence may lack the later step that makes the resource ready.
             if is_given { self.doubt(Some(Limit::NeverReady), message) } else { self.warn(message) }
@@ -147,8 +149,11 @@ impl Search<'_> {
         let new = unresolved.iter().filter(|request| shared.is_none_or(|step| !step.unresolved.contains(*request)));
         let Some(requests) = new.cloned().reduce(|all, next| format!("{all}, {next}")) else { return false };
         let steps = shared.map(|_| format!(" in `{}`", Sequence::describe(actions))).unwrap_or_default();
-        let message =
+        let mut message =
             format!("the server rejected {requests}{steps} without any fault, so what follows was not explored");
+        if !self.checks.pending_pods && rig::needs_container(&requests) {
+            message += &format!("; {PODS}");
+        }
         self.doubt(Some(Limit::Rejected), message);
         true
     }

@@ -19,6 +19,7 @@ use crate::scenario::{Action, Sequence};
 use crate::state::{Object, Rules, Symptom};
 use crate::verdict::shortfall;
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
+use edits::Selected;
 use history::History;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -121,6 +122,7 @@ pub fn investigate(
     let rules = Rules {
         ignore: scenario.ignore.clone(),
         data_kinds: scenario.data_kinds.clone(),
+        has_pending_pods: checks.pending_pods,
         strictness: checks.strictness(recorded),
         ..Rules::default()
     };
@@ -144,6 +146,7 @@ pub fn investigate(
         options,
         jobs,
         started: Instant::now(),
+        extra: AtomicUsize::new(0),
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
     };
@@ -169,6 +172,8 @@ struct Search<'a> {
     options: &'a Options<'a>,
     jobs: AtomicUsize,
     started: Instant,
+    /// The number of planned perturbations that a pass does not need.
+    extra: AtomicUsize,
     outcome: Mutex<Outcome>,
     /// The differences after faults that have a hint.
     hinted: Mutex<Vec<Symptom>>,
@@ -182,6 +187,7 @@ impl Search<'_> {
         match result {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
+            Err(error) if error.is_lost_election() => self.doubt(None, error.to_string()),
             Err(error) => return Err(error),
         }
         references.iter().for_each(|reference| self.note_limits(reference));
@@ -193,7 +199,8 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
-        if let Some(doubt) = shortfall(report).filter(|_| report.findings.is_empty() && !is_interrupted) {
+        let shortfall = shortfall(report, self.extra.into_inner());
+        if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !is_interrupted) {
             outcome.doubt(doubt, &self.checks.accept);
         }
         Ok(outcome)
@@ -234,14 +241,28 @@ impl Search<'_> {
                 reference.cut_at(step);
             }
         }
+        references.extend(self.references_of_edits(&edited)?);
+        self.perturb_all(references)
+    }
+
+    /// Records the references of edits. The extra ones leave most of the remaining time to the faults.
+    fn references_of_edits(&self, edited: &[Selected]) -> Result<Vec<Reference>, Error> {
+        let elapsed = self.started.elapsed();
+        let deadline = elapsed + self.options.time.saturating_sub(elapsed) / 4;
+        let mut references = Vec::new();
         // The runs of one reference are parallel already.
         for batch in edited.chunks((self.jobs() / REFERENCES).max(1)) {
-            let recorded = self.in_parallel(batch, |(sequence, faults)| {
-                Ok(self.reference(sequence.clone())?.map(|reference| reference.with_faults(*faults)))
+            let recorded = self.in_parallel(batch, |selected| {
+                let Selected { sequence, first_extra } = selected;
+                if selected.is_extra() && self.started.elapsed() >= deadline {
+                    self.warn(format!("`{sequence}` got no faults; raise --time"));
+                    return Ok(None);
+                }
+                Ok(self.reference(sequence.clone())?.map(|reference| reference.with_extra_from(*first_extra)))
             })?;
             references.extend(recorded.into_iter().flatten());
         }
-        self.perturb_all(references)
+        Ok(references)
     }
 
     /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
@@ -342,9 +363,7 @@ impl Search<'_> {
     fn perturb_all(&self, references: &[Reference]) -> Result<(), Error> {
         let mut planned = Vec::new();
         for reference in references {
-            let new = plan(&reference.runs.read(), self.checks)
-                .into_iter()
-                .filter(|(_, it)| it.last_step() >= reference.sequence.first_new && reference.faults.includes(it));
+            let new = plan(&reference.runs.read(), self.checks).into_iter().filter(|(_, it)| reference.includes(it));
             planned.extend(new.map(|(rank, perturbation)| (rank, reference, perturbation)));
         }
         if self.checks.edits > 0 {
@@ -388,6 +407,8 @@ impl Search<'_> {
 
     fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
         self.outcome.lock().report.planned += planned.len();
+        let extra = planned.iter().filter(|(reference, perturbation)| reference.is_extra(perturbation));
+        self.extra.fetch_add(extra.count(), Ordering::Relaxed);
         let results = self.in_parallel(planned, |(reference, perturbation)| {
             if self.is_late() {
                 return Ok(());

@@ -211,6 +211,8 @@ pub(crate) struct Rules {
     pub ignore: Vec<Ignore>,
     pub data_kinds: Vec<String>,
     pub strictness: Strictness,
+    /// Whether no Pod starts. A rollout then stops at whichever version its first Pod happened to get.
+    pub has_pending_pods: bool,
     /// The UUIDs and times that the user has written. They are the same in every run, so they are compared.
     pub literals: BTreeSet<String>,
     /// The schemas of the installed CRDs, by apiVersion and kind.
@@ -272,9 +274,11 @@ impl Rules {
         let exposure = Exposure::of_resource(&id.group, &format!("{}s", id.kind.to_lowercase()));
         let incidental = INCIDENTAL.iter().find(|(name, _)| *name == kind).map_or(&[][..], |(_, paths)| paths);
         let is_headless = value["spec"]["clusterIP"] == "None";
+        let has_stalled_status = self.has_pending_pods && (id.is_workload() || kind == "PodDisruptionBudget");
         let is_masked = |path: &str| {
             incidental.iter().any(|parent| is_within(path, parent)) && !(is_headless && path == ".spec.clusterIP")
                 || (INCIDENTAL_PARTS.iter().any(|part| path.contains(part)) && !path.ends_with(".hostIPC"))
+                || (has_stalled_status && is_within(path, ".status"))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
         let digests = digests(&value, id.is_workload(), is_masked);
@@ -582,5 +586,17 @@ mod tests {
     fn host_ipc_is_not_an_address() {
         let object = Rules::default().reduce(json!({"metadata": {}, "hostIP": "a", "hostIPC": true})).unwrap();
         assert_eq!(Vec::from_iter(object.fields.keys()), [".hostIPC"]);
+    }
+
+    #[test]
+    fn pending_pods_mask_only_the_status_of_what_counts_them() {
+        for (kind, has_pending_pods, is_compared) in
+            [("StatefulSet", true, false), ("StatefulSet", false, true), ("PersistentVolumeClaim", true, true)]
+        {
+            let object = json!({"kind": kind, "metadata": {}, "spec": {"replicas": 1}, "status": {"replicas": 1}});
+            let fields = Rules { has_pending_pods, ..Rules::default() }.reduce(object).unwrap().fields;
+            assert_eq!(fields.contains_key(".status.replicas"), is_compared, "{kind} {has_pending_pods}");
+            assert!(fields.contains_key(".spec.replicas"));
+        }
     }
 }

@@ -89,6 +89,10 @@ pub struct Args {
     #[arg(long)]
     webhooks: bool,
 
+    /// Keep every Pod pending, for an operator that would otherwise wait for an answer from its Pods
+    #[arg(long)]
+    pending_pods: bool,
+
     /// Limits that do not prevent a pass: rejected, never-ready, unstable, unrepeated, incomplete or missing-work
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_name::<Limit>)]
     accept: Vec<Limit>,
@@ -203,6 +207,7 @@ impl Args {
         Checks {
             upgrade_from: self.upgrade_from.clone().or(checks.upgrade_from),
             webhooks: checks.webhooks || self.webhooks || is_project,
+            pending_pods: checks.pending_pods || self.pending_pods,
             project: checks.project || is_project,
             edits: self.edits.unwrap_or(if is_thorough { EDITS } else { 0 }),
             seed: self.seed,
