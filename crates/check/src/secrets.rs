@@ -163,7 +163,7 @@ impl Secrets {
     /// Returns whether a text contains a Secret, or overlaps one of the values.
     pub fn are_revealed_by(&self, text: &str) -> bool {
         declares_secret(text)
-            || url_passwords(text).next().is_some()
+            || url_credentials(text).next().is_some()
             || runs(text).any(|run| self.has_run(run))
             || self.words_in(text).next().is_some()
     }
@@ -205,7 +205,7 @@ impl Secrets {
         for (start, value) in self.values.iter().flat_map(|value| text.match_indices(value.as_str())) {
             is_secret[start..start + value.len()].fill(true);
         }
-        url_passwords(text).for_each(|range| is_secret[range].fill(true));
+        url_credentials(text).for_each(|range| is_secret[range].fill(true));
         for (start, word) in self.words_in(text) {
             // The server does not quote a number.
             if is_quoted[start] || word.contains(|character: char| character.is_ascii_digit()) {
@@ -258,13 +258,14 @@ pub(crate) fn may_receive(field: &str) -> bool {
     !is_setting || keys.any(|key| key.starts_with("values"))
 }
 
-/// Returns the positions of the passwords in the URLs of a text.
-fn url_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
+/// Returns the positions of the user information in the URLs of a text. A user name can be a token, except for SSH.
+fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices("://").filter_map(|(at, separator)| {
         let start = at + separator.len();
         let authority = text[start..].split(['/', ' ', '"', '\n']).next()?;
         let credentials = authority.rsplit_once('@')?.0;
-        Some(start + credentials.find(':')? + 1..start + credentials.len())
+        let public = if text[..at].ends_with("ssh") { credentials.find(':')? + 1 } else { 0 };
+        Some(start + public..start + credentials.len())
     })
 }
 

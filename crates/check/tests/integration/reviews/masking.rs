@@ -240,3 +240,19 @@ fn a_name_is_masked_if_a_build_takes_it_from_a_secret() {
         expect(&report, "barracuda", false);
     }
 }
+
+#[test]
+fn a_token_in_place_of_the_user_of_a_url_is_masked() {
+    for (url, is_masked) in [
+        ("https://VALUE@git.example", true),
+        ("https://VALUE:x-oauth-basic@git.example", true),
+        ("ssh://git:VALUE@git.example", true),
+        ("ssh://git@git.example/VALUE", false),
+    ] {
+        let [old, new] = ["swordfish", "barracuda"]
+            .map(|value| with_options(&format!("repoURL: '{}'", url.replace("VALUE", value))));
+        let report = review(&[("shop.yaml", &old), ("apps/a.yaml", CONFIG_MAP)], &[("shop.yaml", &new)]);
+        expect(&report, "swordfish", !is_masked);
+        expect(&report, "barracuda", !is_masked);
+    }
+}
