@@ -20,6 +20,15 @@ struct Claims<'a> {
     mounted: Vec<Claim<'a>>,
     /// Those of them that no container names. A webhook or an operator may add one that does.
     unnamed: Vec<Claim<'a>>,
+    mounts: Vec<Mount<'a>>,
+}
+
+/// A volume in a container that runs as long as its Pod.
+struct Mount<'a> {
+    path: &'a str,
+    /// It is `None` for any other type of volume.
+    claim: Option<Claim<'a>>,
+    sub_path: &'a str,
 }
 
 /// Returns a warning for each workload with a claim that nothing mounts after the change, or that it swaps for an empty one,
@@ -72,8 +81,10 @@ pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Find
         let (filled, empty): (Vec<_>, Vec<_>) =
             gained.partition(|claim| existing.contains(*claim) || restored.contains(claim));
         // Another workload, such as a backup, may still mount the previous claim.
-        let is_swapped =
-            |claim: &Claim| !empty.is_empty() && !after.mounted.contains(claim) && !reported.contains(claim);
+        let is_swapped = |claim: &Claim| {
+            let is_replaced = !empty.is_empty() && !after.mounted.contains(claim);
+            (is_replaced || before.is_displaced_in(after, claim)) && !reported.contains(claim)
+        };
         let left = before.mounted.iter().filter(|claim| is_left(claim) || is_swapped(claim)).nth(filled.len());
         findings.extend(left.map(|claim| warning(review, new, claim, "it")));
     }
@@ -125,15 +136,34 @@ impl<'a> Claims<'a> {
             let name = given(volume, &["persistentVolumeClaim", "claimName"]);
             volumes.extend(name.map(|name| (text(volume, &["name"]), claim(name))));
         }
-        let containers = list(pod, &["containers"]).iter();
+        let sidecars = list(pod, &["initContainers"]).iter().filter(|init| text(init, &["restartPolicy"]) == "Always");
+        let containers = list(pod, &["containers"]).iter().chain(sidecars);
         let mounts =
             containers.flat_map(|container| ["volumeMounts", "volumeDevices"].map(|key| list(container, &[key])));
-        let named: HashSet<&str> = mounts.flatten().map(|mount| text(mount, &["name"])).collect();
+        let mut named = HashSet::new();
+        for mount in mounts.flatten() {
+            let name = text(mount, &["name"]);
+            named.insert(name);
+            claims.mounts.push(Mount {
+                path: given(mount, &["mountPath"]).unwrap_or(text(mount, &["devicePath"])),
+                claim: volumes.iter().find(|(volume, _)| *volume == name).map(|(_, claim)| claim.clone()),
+                sub_path: given(mount, &["subPath"]).unwrap_or(text(mount, &["subPathExpr"])),
+            });
+        }
         for (volume, claim) in volumes {
             claims.unnamed.extend((!named.contains(volume)).then(|| claim.clone()));
             claims.mounted.push(claim);
         }
         claims
+    }
+
+    /// Returns whether a directory of a claim is no longer mounted, and its path has another directory or no claim instead.
+    fn is_displaced_in(&self, after: &Claims, claim: &Claim) -> bool {
+        self.mounts.iter().filter(|old| old.claim.as_ref() == Some(claim)).any(|old| {
+            let is_kept = |new: &Mount| new.claim == old.claim && new.sub_path == old.sub_path;
+            let takes_path = |new: &Mount| new.path == old.path && (new.claim.is_none() || new.claim == old.claim);
+            !after.mounts.iter().any(is_kept) && after.mounts.iter().any(takes_path)
+        })
     }
 }
 

@@ -184,3 +184,28 @@ fn a_volume_without_its_mount_is_left_behind() {
 fn a_deleted_job_leaves_no_claim_behind() {
     expect(&edit(APPLICATION, &format!("{CLAIM}---\n{}", mounting_job("repair", "data")), CLAIM), LEFT, false);
 }
+
+#[test]
+fn other_content_at_the_path_of_a_claim_leaves_its_data_behind() {
+    let others = format!("{CLAIM}---\n{}---\n", mounting_job("backup", "data"));
+    let job = mounting_job("migrate", "data");
+    for (from, to, is_left) in [
+        ("persistentVolumeClaim: {claimName: data}", "emptyDir: {}", true),
+        ("mountPath: /v", "mountPath: /v, subPath: db", true),
+        ("mountPath: /v", "mountPath: /v}, {name: v, mountPath: /w, subPath: db", false),
+        ("mountPath: /v", "mountPath: /w", false),
+    ] {
+        let new = format!("{others}{}", job.replace(from, to));
+        expect(&edit(APPLICATION, &format!("{others}{job}"), &new), LEFT, is_left);
+    }
+}
+
+#[test]
+fn a_sidecar_mounts_a_claim_like_any_container() {
+    let job = mounting_job("migrate", "data");
+    let init = job.replace("containers: [{", "containers: [{name: b, image: b}], initContainers: [{");
+    let sidecar = init.replace("initContainers: [{", "initContainers: [{restartPolicy: Always, ");
+    expect(&edit(APPLICATION, &job, &sidecar), LEFT, false);
+    expect(&edit(APPLICATION, &job, &init), LEFT, true);
+    expect(&edit(APPLICATION, &sidecar, &sidecar.replace("volumeMounts: [{name: v, mountPath: /v}],", "")), LEFT, true);
+}
