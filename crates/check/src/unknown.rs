@@ -337,6 +337,17 @@ pub(crate) fn replace_placeholders(text: &str, replacement: &str) -> String {
     placeholders(text).fold(text.to_owned(), |text, placeholder| text.replace(placeholder, replacement))
 }
 
+/// Returns the text before the first placeholder or unevaluated template action, if there is one.
+pub(crate) fn known_prefix(text: &str) -> Option<&str> {
+    let start = placeholders(text).next().into_iter().chain(["{{"]).filter_map(|marker| text.find(marker)).min()?;
+    text.get(..start)
+}
+
+/// Returns whether a text equals `wanted`, or may do so once its unknown parts have their values.
+pub(crate) fn may_equal(text: &str, wanted: &str) -> bool {
+    known_prefix(text).map_or(text == wanted, |prefix| wanted.starts_with(prefix))
+}
+
 fn placeholders(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices(OPENING).filter_map(|(at, _)| text.get(at..at + LENGTH)).filter(|part| is_placeholder(part))
 }

@@ -5,6 +5,7 @@ use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
 use crate::proof::Doubt;
 use crate::repository::fields::{is_true, list, text};
+use crate::unknown::{known_prefix, may_equal};
 use object::Value;
 use object::selector::Labels;
 use std::collections::BTreeSet;
@@ -96,14 +97,27 @@ pub(crate) struct Deployer {
     pub cluster_selectors: Vec<Labels>,
     /// Whether the `applicationsSync` of an ApplicationSet is known to take precedence over its controller's policy.
     pub has_own_policy: bool,
+    /// Whether a Helm value that is not in the repository can change `object`.
+    pub may_lack_values: bool,
+    /// The `templatePatch` of its ApplicationSet, if the result of that is unknown.
+    pub unknown_patch: Option<String>,
     /// Whether it fails on a namespaced object without a namespace.
     pub requires_namespace: bool,
 }
 
 /// Returns whether an annotation or a label of Flux's kustomize-controller has a value.
 pub(crate) fn has_flux_option(object: &Value, name: &str, value: &str) -> bool {
+    flux_option(object, name).eq_ignore_ascii_case(value)
+}
+
+/// Returns whether an object is marked so that Flux recreates it after a rejected update, or may be marked so.
+pub(crate) fn may_be_forced_by_flux(object: &Value) -> bool {
+    may_equal(&flux_option(object, "force").to_ascii_lowercase(), "enabled")
+}
+
+fn flux_option<'a>(object: &'a Value, name: &str) -> &'a str {
     let key = format!("kustomize.toolkit.fluxcd.io/{name}");
-    object.annotation(&key).or(object.label(&key)).is_some_and(|found| found.eq_ignore_ascii_case(value))
+    object.annotation(&key).or(object.label(&key)).unwrap_or_default()
 }
 
 /// Returns whether an object of Argo CD names the namespace to which it is assumed to be applied if it names none.
@@ -113,8 +127,11 @@ pub(crate) fn has_usual_argo_namespace(object: &Value) -> bool {
 }
 
 pub(crate) fn has_argo_option(object: &Value, option: &str) -> bool {
-    let options = object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default();
-    options.split(',').any(|found| found.trim() == option)
+    argo_options(object).any(|found| found == option)
+}
+
+fn argo_options(object: &Value) -> impl Iterator<Item = &str> {
+    object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default().split(',').map(str::trim)
 }
 
 impl Deployer {
@@ -178,7 +195,8 @@ impl Deployer {
     /// Returns whether it is an Application that its ApplicationSet may not update, so that it has earlier settings.
     pub fn may_be_outdated(&self) -> bool {
         self.parent.as_deref().filter(|parent| parent.tool == Tool::ArgoSet).is_some_and(|set| {
-            ["create-only", "create-delete"].contains(&text(&set.object, &["spec", "syncPolicy", "applicationsSync"]))
+            let policy = text(&set.object, &["spec", "syncPolicy", "applicationsSync"]);
+            ["create-only", "create-delete"].iter().any(|wanted| may_equal(policy, wanted))
                 || !list(&set.object, &["spec", "ignoreApplicationDifferences"]).is_empty()
         })
     }
@@ -189,6 +207,25 @@ impl Deployer {
 
     pub(super) fn is_set(&self, path: &[&str]) -> bool {
         is_true(&self.object, path)
+    }
+
+    /// Returns whether a setting, or a map that would contain it, has a value that only the cluster knows.
+    pub(super) fn is_unknown(&self, path: &[&str]) -> bool {
+        let mut texts = (1..=path.len()).filter_map(|length| self.object.str_at(&path[..length]));
+        self.may_lack_values || self.unknown_patch.is_some() || texts.any(|text| known_prefix(text).is_some())
+    }
+
+    /// Returns whether a setting is true or unknown. Use it for each setting that enables a deletion.
+    pub(super) fn may_be_set(&self, path: &[&str]) -> bool {
+        self.is_set(path) || self.is_unknown(path)
+    }
+
+    /// Returns whether a sync option, such as `Force`, is true or unknown for one of its objects.
+    pub(super) fn may_enable_option(&self, object: &Value, name: &str) -> bool {
+        let own = list(&self.object, &["spec", "syncPolicy", "syncOptions"]).iter().filter_map(Value::as_str);
+        let enabled = format!("{name}=true");
+        own.chain(argo_options(object)).any(|option| may_equal(option, &enabled))
+            || self.unknown_patch.as_ref().is_some_and(|patch| patch.contains(&format!("{name}=")))
     }
 
     pub fn has_sync_option(&self, option: &str) -> bool {

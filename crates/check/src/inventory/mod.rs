@@ -13,7 +13,9 @@ mod request;
 mod retained;
 pub(crate) mod servers;
 
-pub(crate) use deployer::{Deployer, Extent, Site, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace};
+pub(crate) use deployer::{
+    Deployer, Extent, Site, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_be_forced_by_flux,
+};
 pub(crate) use interim::{Interim, Removed};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;

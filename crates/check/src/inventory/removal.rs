@@ -2,8 +2,13 @@
 
 use super::{Deployer, Entry, Method, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
-use crate::repository::fields::{is_true, text};
+use crate::repository::fields::text;
+use crate::unknown::may_equal;
 use object::Value;
+
+const FLUX_PRUNE: &[&str] = &["spec", "prune"];
+const ARGO_PRUNE: &[&str] = &["spec", "syncPolicy", "automated", "prune"];
+const ARGO_FINALIZER: &str = "resources-finalizer.argocd.argoproj.io";
 
 /// Why a deployer would delete an object.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -20,27 +25,31 @@ pub(crate) fn has_keep_policy(object: &Value) -> bool {
 }
 
 impl Deployer {
-    /// Returns whether it deletes one of its objects for a reason.
+    /// Returns whether it deletes one of its objects for a reason. An unknown setting is assumed to allow that.
     pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
         let is_kept_by_helm = has_keep_policy(object);
         // Only recent versions of Argo CD also read the sync options from the Application.
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
             (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.skips_updates(object) => false,
-            (Tool::Flux, Removal::Prune) => self.is_set(&["spec", "prune"]),
+            (Tool::Flux, Removal::Prune) => self.may_be_set(FLUX_PRUNE),
             (Tool::Flux | Tool::Helm, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
             (Tool::Flux, Removal::Cascade) => match text(&self.object, &["spec", "deletionPolicy"]) {
-                "" | "MirrorPrune" => self.is_set(&["spec", "prune"]),
+                "" | "MirrorPrune" => self.may_be_set(FLUX_PRUNE),
                 policy => policy != "Orphan",
             },
             (Tool::Argo, Removal::Prune) => {
-                let automated = |key| self.object.at(&["spec", "syncPolicy", "automated", key])?.as_bool();
-                let prunes = automated("prune") == Some(true) && automated("enabled") != Some(false);
+                let enabled = ["spec", "syncPolicy", "automated", "enabled"];
+                let is_manual = self.object.at(&enabled) == Some(&Value::Bool(false)) && !self.is_unknown(&enabled);
+                let prunes =
+                    self.may_be_set(ARGO_PRUNE) && !is_manual || self.may_be_set(&["operation", "sync", "prune"]);
                 (prunes || self.may_be_outdated()) && !has_argo_option(object, "Prune=false")
             }
             (Tool::Argo, Removal::Cascade) => {
                 let finalizers = self.object.meta_list("finalizers");
-                let cascades = finalizers.iter().any(|name| name.starts_with("resources-finalizer.argocd.argoproj.io"));
+                let cascades =
+                    finalizers.iter().any(|name| name.starts_with(ARGO_FINALIZER) || may_equal(name, ARGO_FINALIZER))
+                        || self.is_unknown(&["metadata", "finalizers"]);
                 (cascades || self.may_be_outdated())
                     && !has_argo_option(object, "Delete=false")
                     && !is_kept_by_helm
@@ -56,6 +65,16 @@ impl Deployer {
     /// Returns whether it deletes the objects that leave its source, apart from marked ones.
     pub fn prunes(&self) -> bool {
         self.deletes(&Value::Null, Removal::Prune)
+    }
+
+    /// Returns whether its pruning is only assumed, because that setting is unknown.
+    pub fn is_assumed_to_prune(&self) -> bool {
+        let path = match self.tool {
+            Tool::Flux => FLUX_PRUNE,
+            Tool::Argo => ARGO_PRUNE,
+            Tool::User | Tool::ArgoSet | Tool::Helm => return false,
+        };
+        self.is_unknown(path) && !self.is_set(path)
     }
 
     /// Returns whether a change to its source can delete objects, by pruning or by recreating them.
@@ -92,13 +111,14 @@ impl Deployer {
         }
         let is_adopted = self.tool == Tool::Helm && !self.has_in_release(before);
         let action = if is_adopted && !is_installed { "install" } else { "upgrade" };
-        let remediation = self.object.at(&["spec", action, "remediation"])?;
-        let has_retries = remediation.get("retries").and_then(Value::as_int).is_some_and(|retries| retries != 0);
-        let remediates = (has_retries || is_true(remediation, &["remediateLastFailure"]))
+        let remediation = |key| ["spec", action, "remediation", key];
+        let retries = self.object.at(&remediation("retries")).and_then(Value::as_int);
+        let has_retries = retries.map_or(self.is_unknown(&remediation("retries")), |retries| retries != 0);
+        let remediates = (has_retries || self.may_be_set(&remediation("remediateLastFailure")))
             && text(&self.object, &["spec", action, "strategy", "name"]) != "RetryOnFailure";
-        let cause = match (action, text(remediation, &["strategy"])) {
+        let cause = match (action, may_equal(text(&self.object, &remediation("strategy")), "uninstall")) {
             ("install", _) => "its new release adopts it, and Flux uninstalls that if the installation fails",
-            (_, "uninstall") => "Flux uninstalls it if the upgrade fails",
+            (_, true) => "Flux uninstalls it if the upgrade fails",
             _ if is_adopted => "its release adopts it, and Flux's rollback deletes it if the upgrade fails",
             _ => return None,
         };

@@ -1,6 +1,6 @@
 //! The request that a deployer sends for an object.
 
-use super::{Deployer, Retained, Tool, has_argo_option, has_flux_option};
+use super::{Deployer, Retained, Tool, has_argo_option, has_flux_option, may_be_forced_by_flux};
 use crate::input::{Manifest, is_crd, type_of};
 use crate::repository::fields::{is_true, list, text};
 use object::Value;
@@ -105,9 +105,10 @@ impl Deployer {
 
     pub(super) fn request_for(&self, object: &Value) -> Request {
         let has_option = |option| self.has_sync_option(option) || has_argo_option(object, option);
+        let may_enable = |name| self.may_enable_option(object, name);
         let method = match self.tool {
             Tool::Flux => Method::ServerSide,
-            Tool::Argo if has_option("Replace=true") => Method::Replace,
+            Tool::Argo if has_option("Replace=true") || may_enable("Replace") && may_enable("Force") => Method::Replace,
             Tool::Argo if has_argo_option(object, "ServerSideApply=false") => Method::ClientSide,
             Tool::Argo if has_option("ServerSideApply=true") => Method::ServerSide,
             Tool::Argo => Method::ClientSide,
@@ -116,9 +117,7 @@ impl Deployer {
         };
         let update = match self.tool {
             Tool::Flux if self.skips_updates(object) => Update::Skip,
-            Tool::Flux if self.is_set(&["spec", "force"]) || has_flux_option(object, "force", "enabled") => {
-                Update::Force
-            }
+            Tool::Flux if self.may_be_set(&["spec", "force"]) || may_be_forced_by_flux(object) => Update::Force,
             // Argo CD replaces a CRD or a Namespace with an ordinary update, because of the objects in it.
             Tool::Argo if method == Method::Replace && (is_crd(object) || type_of(object).2 == "Namespace") => {
                 Update::Patch
@@ -127,7 +126,7 @@ impl Deployer {
             Tool::Argo if method != Method::Replace && type_of(object).0 == "rbac.authorization.k8s.io" => {
                 Update::Force
             }
-            Tool::Argo if has_option("Force=true") && method != Method::ServerSide => Update::Force,
+            Tool::Argo if may_enable("Force") && method != Method::ServerSide => Update::Force,
             _ => Update::Patch,
         };
         Request { method, update }

@@ -262,9 +262,10 @@ impl<'a> Declared<'a> {
         let secret = secret.map(|name| format!("{}/{name}", object.namespace()));
         let destination =
             named.filter(is_remote).or(secret.as_deref()).map(|name| mask_values(&unknowns.restore(name), Value::Null));
+        let may_lack_values = manifest.may_lack_value("");
         let doubts = [
             is_true(&object, &["spec", "suspend"]).then_some(Doubt::Suspended),
-            manifest.may_lack_value("").then_some(Doubt::GuessedValues),
+            may_lack_values.then_some(Doubt::GuessedValues),
         ];
         let name = unknowns.restore(&crate::input::qualified_name(&object));
         let deployer = Deployer {
@@ -274,6 +275,7 @@ impl<'a> Declared<'a> {
             object: Arc::new(object),
             place: Some(manifest.place.clone()),
             doubt: doubts.into_iter().flatten().max(),
+            may_lack_values,
             ..Deployer::default()
         };
         Declared { deployer, destination, sources: Vec::new(), build: Build::default(), generated: Vec::new() }
@@ -311,6 +313,7 @@ impl<'a> Declared<'a> {
         let targets = argo::targets(context, manifest, application, &mut self.build);
         self.deployer.doubt = self.deployer.doubt.max(application.doubt).max(self.build.doubt);
         self.deployer.cluster_selectors.clone_from(&application.cluster_selectors);
+        self.deployer.unknown_patch.clone_from(&application.unknown_patch);
         self.build.managed_namespace = marks::managed_namespace(manifest, &self.deployer);
         self.deployer.requires_namespace = !application.is_approximate;
         if application.is_approximate {

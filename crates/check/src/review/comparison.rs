@@ -152,6 +152,8 @@ impl<'a> Comparison<'a, '_> {
                 let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
                 let loss = loss.or(side_effect).or_else(|| loss::of_update(before, entry, review));
                 self.record(entry, site, Action::Change, fields, loss);
+            } else if entry.deployer.ignores(new) && !before.deployer.ignores(old) {
+                self.record(entry, site, Action::Orphan, Vec::new(), None);
             } else if review.pairing.site(before.deployer) != site
                 && before.deployer.root_file.as_deref().is_some_and(|file| entry.deployer.has_read(file))
             {
@@ -214,6 +216,10 @@ impl<'a> Comparison<'a, '_> {
                     let advice = "unless its new settings arrive first; turn pruning off in an earlier change";
                     (Action::Delete, format!("{} deletes it, {advice}", deployer.name))
                 }
+                Fate::Deleted(_) if deployer.is_assumed_to_prune() => (
+                    Action::Delete,
+                    format!("{} is assumed to delete it, because its settings are unknown", deployer.name),
+                ),
                 Fate::Deleted(_) if deployer.may_be_outdated() => {
                     let risk =
                         "its ApplicationSet does not update every setting, so pruning may be enabled in the cluster";

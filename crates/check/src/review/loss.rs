@@ -6,7 +6,7 @@ use crate::inventory::Entry;
 use crate::platform;
 use crate::repository::fields::{entries, given, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
-use crate::unknown::has_placeholder;
+use crate::unknown::may_equal;
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
 use kinds::quantity::Quantity;
@@ -130,7 +130,8 @@ fn requests_removal(old: &Value, new: &Value) -> bool {
     }
     // CloudNativePG drops a database or a schema with `ensure: absent`.
     let is_removal = |difference: &diff::Difference| {
-        difference.field.ends_with(".ensure") && difference.new.and_then(Value::as_str) == Some("absent")
+        difference.field.ends_with(".ensure")
+            && difference.new.and_then(Value::as_str).is_some_and(|state| may_equal(state, "absent"))
     };
     diff::differences("", old, new).iter().any(is_removal)
 }
@@ -149,12 +150,16 @@ fn of_rendered(before: &[Value], after: &[Value], explain: impl FnOnce(&str) -> 
 }
 
 /// Returns whether an update changes or removes a setting for the volumes of a custom resource, other than by raising a
-/// size, or lowers the number of members that have those volumes.
+/// size, or removes members that may have those volumes.
 fn alters_storage(old: &Value, new: &Value) -> bool {
     let Some(spec) = old.get("spec").filter(|_| has_unknown_controller(old)) else { return false };
     let may_lose_claims = requests_storage(spec) && scaling_policy(new) != "Retain";
     let amount = |value: Option<&Value>| Quantity::parse(value?.as_str()?).ok();
-    diff::differences("", spec, new.get("spec").unwrap_or(&Value::Null)).iter().any(|difference| {
+    let new_spec = new.get("spec").unwrap_or(&Value::Null);
+    if may_lose_claims && loses_member(spec, new_spec) {
+        return true;
+    }
+    diff::differences("", spec, new_spec).iter().any(|difference| {
         let is_raised =
             amount(difference.old).zip(amount(difference.new)).is_some_and(|(before, after)| before <= after);
         let is_of_storage = difference.field.split(['.', '[']).any(|key| STORAGE_KEYS.contains(&key));
@@ -164,6 +169,26 @@ fn alters_storage(old: &Value, new: &Value) -> bool {
         let is_count = COUNT_KEYS.iter().any(|key| difference.field.to_lowercase().ends_with(key));
         is_of_storage && difference.old.is_some() && !is_raised || may_lose_claims && is_count && is_lowered
     })
+}
+
+/// Returns whether a named item of a list is removed or renamed, at any depth. An operator may name claims after it.
+fn loses_member(old: &Value, new: &Value) -> bool {
+    let items = list(new, &[]);
+    let is_lost = |(index, item): (usize, &Value)| match member_name(item) {
+        Some(name) => {
+            let successor = items.iter().find(|other| member_name(other) == Some(name));
+            successor.is_none_or(|successor| loses_member(item, successor))
+        }
+        None => loses_member(item, items.get(index).unwrap_or(&Value::Null)),
+    };
+    list(old, &[]).iter().enumerate().any(is_lost)
+        || entries(old, &[]).any(|(key, field)| loses_member(field, new.get(key).unwrap_or(&Value::Null)))
+}
+
+/// Returns the name of a list's item, unless the item only assigns a value, as an environment variable does.
+fn member_name(item: &Value) -> Option<&str> {
+    let is_setting = item.get("value").or(item.get("valueFrom")).is_some();
+    given(item, &["name"]).or(given(item, &["metadata", "name"])).filter(|_| !is_setting)
 }
 
 /// Returns the data that the objects of an Application have before an update but not after it.
@@ -384,8 +409,7 @@ fn count(object: &Value, key: &str) -> Option<i64> {
 }
 
 fn may_delete_when_scaled(object: &Value) -> bool {
-    let policy = scaling_policy(object);
-    policy == "Delete" || has_placeholder(policy)
+    may_equal(scaling_policy(object), "Delete")
 }
 
 fn scaling_policy(object: &Value) -> &str {

@@ -138,7 +138,8 @@ fn of_previous<'a>(
         return Some(affecting("the inputs of a deployer that is no longer applied but keeps running", true));
     }
     let new = new.or((old.tool == Tool::User).then_some(old))?;
-    if new.tool.of_cluster() == Some(Tool::Argo) && new.prunes() && !old.prunes() {
+    let may_be_enabled = !old.prunes() || old.is_assumed_to_prune() && !new.is_assumed_to_prune();
+    if new.tool.of_cluster() == Some(Tool::Argo) && new.prunes() && may_be_enabled {
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
         return Some((Severity::Warning, reason.to_owned()));
     }

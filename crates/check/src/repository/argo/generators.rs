@@ -33,6 +33,8 @@ pub(super) enum Unavailable {
     Unreadable(String),
     #[error("it generates more than {MAX_APPLICATIONS} Applications")]
     TooMany,
+    #[error("the result of a template depends on an unknown value")]
+    Undecided,
     #[error(transparent)]
     Template(#[from] template::Error),
 }

@@ -53,6 +53,8 @@ pub(super) struct Application {
     pub doubt: Option<Doubt>,
     /// Whether some clusters may get other parameters than these.
     pub is_approximate: bool,
+    /// The `templatePatch` of its ApplicationSet, if the result of that is unknown.
+    pub unknown_patch: Option<String>,
     /// The ApplicationSet generates an Application of this name for the clusters that match any of these.
     pub cluster_selectors: Vec<Labels>,
 }
@@ -136,6 +138,7 @@ impl Application {
             is_open: false,
             doubt: None,
             is_approximate: false,
+            unknown_patch: None,
             cluster_selectors: Vec::new(),
         }
     }

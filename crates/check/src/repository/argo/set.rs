@@ -7,10 +7,10 @@ use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
-use crate::repository::fields::{given, is_true, list, merge, scalar};
-use crate::repository::helm::Owner;
+use crate::repository::fields::{given, is_true, list, merge, nodes, scalar};
+use crate::repository::helm::{Owner, computes_with};
 use crate::repository::{Build, Context};
-use crate::unknown::Unknowns;
+use crate::unknown::{Unknowns, contains_placeholder};
 use object::selector::Labels;
 use object::{Map, Value, yaml};
 use std::collections::{BTreeSet, HashMap};
@@ -43,6 +43,7 @@ pub(in crate::repository) fn generate(
         true => Syntax::Go(if is_strict { MissingKey::Error } else { MissingKey::Invalid }),
         false => Syntax::Plain,
     };
+    let patch = given(spec, &["templatePatch"]);
     let (mut applications, mut obstacle) = (Vec::new(), None);
     let listed = Some(list(spec, &["generators"])).filter(|all| !all.is_empty()).unwrap_or(&[Value::Null]);
     for (position, generator) in listed.iter().enumerate() {
@@ -65,7 +66,12 @@ pub(in crate::repository) fn generate(
             generators;
         revisions.extend(read.iter().map(|revision| (format!("{position} {revision}"), String::new())));
         let common_doubt = (is_approximate || assumes_globbing).then_some(Doubt::UnknownParameters);
+        let decisive = [template.get("spec"), spec.get("templatePatch"), Some(generator)];
         let instantiate = |parameters: &Value| {
+            // A placeholder would select one branch, and a review would miss the objects of the others.
+            if context.sources.reviews && decisive.iter().flatten().any(|part| is_undecided(part, parameters)) {
+                return Err(Unavailable::Undecided);
+            }
             let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());
             let cluster_selector = selector.unwrap_or_default();
             let doubt = (!cluster_selector.is_empty()).then_some(Doubt::ClusterSelector).max(common_doubt);
@@ -74,6 +80,7 @@ pub(in crate::repository) fn generate(
                 is_open,
                 doubt,
                 is_approximate,
+                unknown_patch: patch.filter(|_| is_approximate).map(str::to_owned),
                 cluster_selectors: vec![cluster_selector],
             })
         };
@@ -98,6 +105,7 @@ pub(in crate::repository) fn generate(
                     is_open: true,
                     doubt,
                     is_approximate: false,
+                    unknown_patch: patch.map(str::to_owned),
                     cluster_selectors: vec![Labels::default()],
                 });
             }
@@ -123,6 +131,15 @@ pub(in crate::repository) fn generate(
         }
     }
     applications
+}
+
+/// Returns whether a template within a value computes something from an unknown parameter, such as a cluster's name.
+fn is_undecided(value: &Value, parameters: &Value) -> bool {
+    let is_unknown = |path: &[&str]| match parameters.at(path) {
+        Some(parameter) => contains_placeholder(parameter),
+        None => path.first() == Some(&"metadata") && parameters.get(CLUSTER_SELECTOR).is_some(),
+    };
+    nodes(value, |_, _| false).filter_map(|(_, node)| node.as_str()).any(|text| computes_with(text, is_unknown))
 }
 
 /// Gives each Application the selectors of all that have its name. One placeholder stands for every cluster, so a review

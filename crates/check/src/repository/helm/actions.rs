@@ -4,6 +4,10 @@
 
 use std::ops::Range;
 
+/// The functions whose result still has each placeholder that they print.
+const PRINTERS: &str = "default indent lower nindent normalize print printf quote replace squote \
+    toJson toString toYaml trim trimPrefix trimSuffix";
+
 /// A part of an action. Parentheses, pipes and commas are left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token<'a> {
@@ -49,6 +53,22 @@ pub(crate) fn calls(template: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
         }
     }
     false
+}
+
+/// Returns whether an action does more with some fields of the data than print them, as a condition does. `is_wanted`
+/// receives the path of a field.
+pub(crate) fn computes_with(template: &str, is_wanted: impl Fn(&[&str]) -> bool) -> bool {
+    scan(template).iter().any(|(_, tokens)| {
+        let (operands, others): (Vec<&str>, Vec<&str>) =
+            tokens.iter().filter_map(Token::word).partition(|word| word.starts_with(['.', '$']));
+        let reads = |operand: &&str| match operand.split('.').skip(1).collect::<Vec<_>>().as_slice() {
+            // A function such as `index` or `dig` takes the name of the field as a literal.
+            [] | [""] => tokens.iter().filter_map(Token::text).any(|key| is_wanted(&[key])),
+            path => is_wanted(path),
+        };
+        let prints = |word: &&str| word.parse::<u32>().is_ok() || PRINTERS.split(' ').any(|printer| printer == *word);
+        operands.iter().any(reads) && !others.iter().all(prints)
+    })
 }
 
 /// Returns the tokens before the closing braces, and the text after them.

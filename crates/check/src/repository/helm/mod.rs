@@ -12,7 +12,7 @@ mod render;
 mod revision;
 mod stage;
 
-pub(crate) use actions::calls;
+pub(crate) use actions::{calls, computes_with};
 pub(super) use capabilities::custom_types;
 pub(super) use failure::reports_syntax_error;
 pub(super) use locate::{locate_piped, mark_output};

@@ -315,3 +315,80 @@ fn a_push_secret_can_delete_the_secret_of_its_provider() {
         expect(&review(&[("a.yaml", &old)], &[("a.yaml", &old.replace("1h", "2h"))]), "not compared", false);
     }
 }
+
+#[test]
+fn an_unknown_setting_is_assumed_to_delete() {
+    let child = FLUX.replace("name: apps", "name: child").replace("./apps", "./child");
+    let application = APPLICATION.replace("path: apps", "path: child");
+    let forced = |options| with_sync_options(options).replace("path: apps", "path: child");
+    let resized = CLAIM.replace("ReadWriteOnce", "ReadWriteMany");
+    for (deployer, edited) in [
+        (child.replace("prune: true", "prune: ${V}"), CONFIG_MAP),
+        (child.replace("prune: true", "force: ${V}"), &resized),
+        (application.replace("true", "'${V}'"), CONFIG_MAP),
+        (application.replace("{prune: true}", "'${V}'"), CONFIG_MAP),
+        (forced("'Force=${V}'"), &resized),
+        (forced("Force=true, 'Replace=${V}'"), &CLAIM.replace("1Gi", "2Gi")),
+    ] {
+        for (value, is_lost) in [("${V}", true), ("false", false)] {
+            let deployer = deployer.replace("${V}", value);
+            let files = [&with_variables(&deployer)[..], &[("child/a.yaml", CLAIM)]].concat();
+            expect(&review(&files, &[("child/a.yaml", edited)]), "data loss", is_lost);
+        }
+    }
+    let unknown = application.replace("true", "'${V}'");
+    let files = [&with_variables(&unknown)[..], &[("child/a.yaml", CLAIM)]].concat();
+    expect(&review(&files, &[("apps/a.yaml", &application)]), "enables pruning", true);
+    let finalized = APPLICATION.replace("argocd}", "argocd, finalizers: ['${V}']}").replace("apps", "child");
+    let finalized = finalized.replace("true", "false");
+    let files = [&with_variables(&finalized)[..], &[("child/a.yaml", CLAIM)]].concat();
+    expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", true);
+}
+
+#[test]
+fn the_operation_of_an_application_can_prune() {
+    let manual = APPLICATION.replace("{automated: {prune: true}}", "{}");
+    for prunes in [true, false] {
+        let synced = format!("{manual}operation: {{sync: {{prune: {prunes}}}}}");
+        let edits = [("shop.yaml", &*synced), ("apps/a.yaml", CONFIG_MAP)];
+        expect(&review(&[("shop.yaml", &manual), ("apps/a.yaml", CLAIM)], &edits), "data loss", prunes);
+    }
+}
+
+#[test]
+fn an_object_that_flux_starts_to_ignore_is_orphaned() {
+    let ignored = CLAIM.replace("name: data", "name: data, annotations: {kustomize.toolkit.fluxcd.io/ssa: Ignore}");
+    expect(&review(&with_variables(CLAIM), &[("apps/a.yaml", &ignored)]), r#""action":"orphan""#, true);
+    expect(&review(&with_variables(&ignored), &[]), r#""changes":[]"#, true);
+}
+
+#[test]
+fn removing_a_member_of_a_custom_resource_with_storage_is_not_compared() {
+    let old = "{apiVersion: x.example/v1, kind: Database, metadata: {name: a}, spec: {storage: {size: 1Gi},
+        clusters: [{name: main, zones: [{name: east}]}, {name: events}], disks: [{metadata: {name: root}}],
+        env: [{name: MODE, value: fast}]}}";
+    for (from, to, is_unknown) in [
+        ("main", "analytics", true),
+        (", {name: events}", "", true),
+        ("east", "west", true),
+        ("root", "boot", true),
+        ("{name: main", "{name: first}, {name: main", false),
+        ("MODE", "SPEED", false),
+    ] {
+        expect(&review(&[("a.yaml", old)], &[("a.yaml", &old.replace(from, to))]), "not compared", is_unknown);
+    }
+    let stateless = old.replace("storage", "memory");
+    expect(&review(&[("a.yaml", &stateless)], &[("a.yaml", &stateless.replace("main", "b"))]), "not compared", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_missing_helm_value_may_enable_pruning() {
+    let template = APPLICATION.replace("true", "{{ .Values.prune }} ");
+    for (setting, is_lost) in [("valuesFrom: [{kind: ConfigMap, name: absent}]", true), ("values: {}", false)] {
+        let release = format!("{RELEASE}  {setting}");
+        let defaults = ("chart/values.yaml", "prune: false");
+        let files = [CHART, defaults, ("shop.yaml", &release), (TEMPLATE, &template), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}

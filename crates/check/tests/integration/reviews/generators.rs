@@ -181,3 +181,65 @@ fn the_labels_of_a_cluster_can_be_in_the_template_of_its_secret() {
         }
     }
 }
+
+/// Returns a set with Go templates that deploys to each cluster, without pruning.
+fn cluster_set(source: &str, patch: &str) -> String {
+    format!(
+        "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {{name: all, namespace: argocd}}
+spec:
+  goTemplate: true
+  generators: [{{clusters: {{}}}}]
+  templatePatch: '{patch}'
+  template:
+    metadata: {{name: '{{{{ .name | trunc 53 }}}}'}}
+    spec: {{destination: {{name: '{{{{ .name }}}}', namespace: a}}, source: {{{source}}}, syncPolicy: {{}}}}
+"
+    )
+}
+
+#[test]
+fn a_patch_that_cannot_be_evaluated_is_assumed_to_prune() {
+    for (condition, is_lost) in [
+        (r#"eq (index .metadata.labels "env") "prod""#, true),
+        (r#"dig "metadata" "labels" "env" "" ."#, true),
+        (r#"eq .name "prod""#, true),
+        (r#"slugify "a""#, true),
+        ("false", false),
+    ] {
+        let patch = ["{{ if ", condition, " }}spec: {syncPolicy: {automated: {prune: true} } }{{ end }}"].concat();
+        let files = [("set.yaml", &*cluster_set("path: apps", &patch)), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "is assumed to delete it", is_lost);
+        expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), r#""severity":"warning""#, false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_template_that_branches_on_the_cluster_is_not_compared() {
+    let claim = ["{{ if .Values.persistence }}\n", CLAIM, "{{ end }}"].concat();
+    for (values, is_unknown) in [
+        (r#"{{ if eq .name "prod" }}persistence: true{{ end }}"#, true),
+        (r#"{{ $a := .server }}persistence: {{ ternary true false (contains "prod" $a) }}"#, true),
+        (r#"{{ if eq (index . "name") "prod" }}persistence: true{{ end }}"#, true),
+        (r#"{{ if eq 1 2 }}persistence: true{{ end }}"#, false),
+    ] {
+        let set = cluster_set(&format!("path: chart, helm: {{values: '{values}'}}"), "");
+        let set = set.replace("syncPolicy: {}", "syncPolicy: {automated: {prune: true}}");
+        let files = [CHART, (TEMPLATE, &claim), ("chart/templates/b.yaml", CONFIG_MAP), ("set.yaml", &set)];
+        for edit in [(TEMPLATE, claim.replace("data}", "other}")), ("set.yaml", set.replace("persistence", "other"))] {
+            let report = review(&files, &[(edit.0, &edit.1)]);
+            let warns = severities(&report, "not compared: Application/").contains(&"warning".to_owned());
+            assert_eq!(warns, is_unknown, "{values}: {report}");
+        }
+        expect(&review(&files, &[]), "not compared", false);
+    }
+}
+
+#[test]
+fn a_template_that_only_prints_the_cluster_is_evaluated() {
+    let set = cluster_set("path: apps", r#"metadata: {labels: {a: {{ printf "a-%s" .name | lower | quote }} } }"#);
+    let report = review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", CONFIG_MAP)]);
+    expect(&report, r#""action":"orphan""#, true);
+}
