@@ -19,6 +19,7 @@ from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
+LOST_LEASE = "failed to renew lease default/operator: context deadline exceeded"
 PROCESS_ID = os.urandom(8).hex()
 
 reconciled: dict[str, int] = {}
@@ -152,7 +153,9 @@ def main() -> None:
         send("PUT", f"{SECRETS}/token", token)
     if "loses-lease" in BUGS and Path(os.environ["LEASE_LOSSES"]).read_text():
         os.truncate(os.environ["LEASE_LOSSES"], os.path.getsize(os.environ["LEASE_LOSSES"]) - 1)
-        raise SystemExit("failed to renew lease default/operator: context deadline exceeded")
+        raise SystemExit(LOST_LEASE)
+    if "wipes-and-loses-lease" in BUGS and send("DELETE", f"{CONFIG_MAPS}/db", tolerated=404).status != 404:
+        raise SystemExit(LOST_LEASE)
     if "sweeps" in BUGS:
         sweep()
     while True:

@@ -95,6 +95,11 @@ def test_a_lost_leader_election_is_no_finding(work: Path) -> None:
         assert not (work / "losses").read_text()
 
 
+def test_a_lost_leader_election_does_not_hide_a_deletion(work: Path) -> None:
+    output = inject(work, 1, "wipes-and-loses-lease", {"type": "restart"}, "--data-kind=ConfigMap")
+    expect(output, "ConfigMap default/db is deleted")
+
+
 def test_an_early_recreation_waits_for_the_finalizer(work: Path) -> None:
     expect(replay(work, 0, "", "small.yaml delete:small.yaml small.yaml", step=2, earlyStep=True, fault={"type": "downtime"}), "Tested 1 of 1")
 
@@ -125,14 +130,27 @@ def test_an_operator_that_talks_to_its_pods_is_explored_with_pending_ones(work: 
     report = json.loads(inject(work, 2, "execs", {"type": "restart"}, "-ojson"))
     expect(" ".join(doubt["message"] for doubt in report["doubts"]), "`create pods/exec`", "pass --pending-pods")
     report = json.loads(inject(work, 0, "execs", {"type": "restart"}, "-ojson", "--pending-pods"))
-    expect(" ".join(report["warnings"]), "no Pod has started")
+    expect(" ".join(report["warnings"]), "keeps Pods from starting")
     [finding] = json.loads(inject(work, 1, "execs new-id", {"type": "restart"}, "-ojson", "--pending-pods"))["findings"]
     expect(explore(work, 1, "--replay", finding["replay"]).stdout, "gets a new value for data.id")
 
 
-def test_pending_pods_do_not_excuse_missing_work(work: Path) -> None:
+def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> None:
     report = json.loads(inject(work, 2, "external fails", {"type": "restart"}, "-ojson", "--pending-pods"))
-    assert [doubt["limit"] for doubt in report["doubts"]] == ["missing-work"], report
+    assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready"], report
+
+
+def test_history_has_no_result_if_a_new_cluster_stays_unready_too(work: Path) -> None:
+    check_history(work, 2, "execs leaks", "large.yaml", "small.yaml")
+    expect(explore(work, 1, f"--replay={work}/replay", "--accept=never-ready").stdout, "db-peers is left behind")
+
+
+def test_a_job_finishes_although_pods_are_pending(work: Path) -> None:
+    pod = {"restartPolicy": "Never", "containers": [{"name": "init", "image": "init"}]}
+    job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "init"}, "spec": {"template": {"spec": pod}}}
+    (work / "job.json").write_text(json.dumps(job))
+    arguments = ["--operator=./settings.py", "--pending-pods", "--invariant=Job: !has(object.status.succeeded)"]
+    expect(explore(work, 1, *arguments, "small.yaml", f"{work}/job.json").stdout, "is violated", "Job default/init")
 
 
 def test_a_claim_can_grow_only_with_a_new_flag(work: Path) -> None:
@@ -146,7 +164,8 @@ def test_a_claim_can_grow_only_with_a_new_flag(work: Path) -> None:
     perturbation = {"step": 1, "fault": {"type": "downtime"}}
     (work / "replay").write_text(json.dumps({"stanchionReplay": 1, "scenario": scenario, "perturbation": perturbation}))
     expect(explore(work, 2, f"--replay={work}/replay").stderr, "must support resize")
-    explore(work, 0, f"--replay={work}/replay", "--invariant=true")
+    invariant = "PersistentVolumeClaim: !has(object.status.capacity) || object.status.capacity.storage == '1Gi'"
+    expect(explore(work, 1, f"--replay={work}/replay", f"--invariant={invariant}").stdout, "is violated")
 
 
 def test_an_error_is_reported_in_every_format(work: Path) -> None:
@@ -367,6 +386,22 @@ def test_a_missing_crd_explains_a_stuck_deletion_unless_it_is_optional(work: Pat
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
     expect(explore(work, 1, f"--replay={work}/replay").stdout, "is stuck")
     expect(explore(work, 2, f"--replay={work}/replay", "--operator=./settings.py needs-crd").stderr, "CRDs with --setup")
+
+
+def test_a_kind_without_a_reaction_is_no_result_while_a_crd_is_missing(work: Path) -> None:
+    for name in ["crd.yaml", "small.yaml"]:
+        (work / name).write_text((HERE / name).read_text().replace("Database", "Cache").replace("databases", "caches"))
+    scenario = {"setup": ["crd.yaml", f"{work}/crd.yaml"], "steps": ["small.yaml", f"{work}/small.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario | {"operator": "./settings.py"}}))
+    arguments = [f"--replay={work}/replay", "--setup=crd.yaml", f"--setup={work}/crd.yaml"]
+    explore(work, 0, *arguments)
+    result = explore(work, 2, *arguments, "--operator=./settings.py needs-crd optional")
+    expect(result.stderr, "no Cache got a reaction, and the operator failed to find Backup in example.org/v1")
+
+
+def test_the_history_of_a_long_sequence_ends_with_the_time(work: Path) -> None:
+    result = explore(work, 2, "--operator=./settings.py", "--oracle=history", "--time=1ms", *["small.yaml", "large.yaml"] * 3)
+    expect(result.stderr, "the history from `small.yaml large.yaml small.yaml large.yaml small.yaml` on was not checked")
 
 
 def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:

@@ -59,6 +59,7 @@ pub struct Context {
     autoscaler_settings: Option<AutoscalerSettings>,
     semantics: Semantics,
     expands_volumes: bool,
+    holds_pods: bool,
 }
 
 impl std::fmt::Debug for Context {
@@ -83,6 +84,7 @@ impl Context {
             autoscaler_settings: None,
             semantics: Semantics::default(),
             expands_volumes: false,
+            holds_pods: false,
         }
     }
 
@@ -116,10 +118,16 @@ impl Context {
         Context { semantics, ..self }
     }
 
-    /// Returns a context whose default StorageClass allows volume expansion under any semantics.
+    /// Returns a context in which the volumes of the default StorageClass can grow, without the other add-ons.
     #[doc(hidden)]
     pub fn with_volume_expansion(self) -> Self {
         Context { expands_volumes: true, ..self }
+    }
+
+    /// Returns a context whose simulated kubelet starts only the Pods that run to completion.
+    #[doc(hidden)]
+    pub fn with_pending_pods(self) -> Self {
+        Context { holds_pods: true, ..self }
     }
 
     /// Returns the context with a wrapper around the transport of its requests. Call this before any cache is opened.
@@ -145,9 +153,12 @@ impl Context {
         (self.semantics >= Semantics::V0_5).then_some(self.kubelet_mode)
     }
 
-    /// Returns whether the default StorageClass allows volume expansion.
     pub(crate) fn expands_volumes(&self) -> bool {
-        self.expands_volumes || self.constraint_mode().is_some()
+        self.expands_volumes
+    }
+
+    pub(crate) fn holds_pods(&self) -> bool {
+        self.holds_pods
     }
 
     /// Returns the preferred version of a kind, if the server serves any.

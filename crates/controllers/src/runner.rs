@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::registry::{ADD_ON_CONTROLLERS, NODE_CONTROLLERS, REGISTRY};
+use crate::simulated::Expansion;
 use client::internal::in_current_term;
 use futures_util::future::{BoxFuture, FutureExt};
 use runtime::runner::{namespace_lane, work};
@@ -29,7 +30,9 @@ impl Running {
 /// Starts the controllers whose names are wanted. Must be called inside a runtime.
 pub fn start(context: &Context, wanted: impl Fn(&str) -> bool) -> Vec<Running> {
     let for_nodes = context.node_settings().map_or(&[][..], |_| NODE_CONTROLLERS);
-    let add_ons = context.autoscaler_settings().map_or(&[][..], |_| ADD_ON_CONTROLLERS);
+    let add_ons = ADD_ON_CONTROLLERS.iter().filter(|entry| {
+        context.autoscaler_settings().is_some() || entry.name == Expansion::NAME && context.expands_volumes()
+    });
     let chosen = REGISTRY.iter().chain(for_nodes).chain(add_ons).filter(|entry| wanted(entry.name));
     chosen.filter_map(|entry| entry.start.map(|start| start(&context.for_controller(entry.name)))).collect()
 }

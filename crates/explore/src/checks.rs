@@ -27,7 +27,7 @@ pub struct Checks {
     /// Whether the webhooks of the setup are routed to the operator.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub webhooks: bool,
-    /// Whether every Pod stays pending, so that the operator does not try to talk to one.
+    /// Whether the Pods that do not run to completion stay pending, so that the operator does not try to talk to one.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub pending_pods: bool,
     /// Whether the kubebuilder project in the working directory completes the scenario.

@@ -108,8 +108,11 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
     let is_edit = !actions.last().is_some_and(|action| matches!(action.step, Step::Delete(_)));
-    // Once the user has deleted everything, no data is needed any longer.
-    let is_given_up = |difference: &Symptom| fresh.is_empty() && matches!(difference, Symptom::Deleted { .. });
+    // Once the user has deleted everything, a StatefulSet can recreate a deleted claim before it is gone itself.
+    let is_given_up = |difference: &Symptom| {
+        fresh.is_empty()
+            && matches!(difference, Symptom::Deleted { object } if object.builtin_kind() == "PersistentVolumeClaim")
+    };
     // An operator may report that it cannot apply an edit to an immutable field.
     let keeps_immutable = differences.iter().any(|difference| {
         matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec") && !is_within(field, "spec.template.metadata"))
@@ -121,7 +124,7 @@ pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differe
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
         } else if may_be_intended(&difference, is_edit) && (keeps_immutable || !is_setback(&difference))
-            || keeps_immutable && is_builtin_status(&difference)
+            || keeps_immutable && is_builtin_condition(&difference)
             || is_given_up(&difference)
         {
             classified.tolerated.push(difference);
@@ -145,9 +148,9 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
 }
 
-/// Returns whether a difference is in a status that a built-in controller derives from other objects.
-fn is_builtin_status(difference: &Symptom) -> bool {
-    matches!(difference, Symptom::Field { object, field, .. } if !object.builtin_kind().is_empty() && is_within(field, "status"))
+/// Returns whether a difference is in a condition that a built-in controller derives from other objects.
+fn is_builtin_condition(difference: &Symptom) -> bool {
+    matches!(difference, Symptom::Field { object, field, .. } if !object.builtin_kind().is_empty() && is_within(field, "status.conditions"))
 }
 
 fn may_be_intended(difference: &Symptom, is_edit: bool) -> bool {
@@ -268,6 +271,7 @@ mod tests {
             ("a1 a2", vec![Symptom::Deleted { object: id("Secret") }], 0),
             ("a1 b1 -a1", vec![Symptom::Deleted { object: id("Secret") }], 1),
             ("a1 -a1", vec![Symptom::Deleted { object: id("PersistentVolumeClaim") }], 0),
+            ("a1 -a1", vec![Symptom::Deleted { object: id("Secret") }], 1),
             ("a1 -a1 a1", vec![count("Secret", 0, 1)], 1),
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),
@@ -304,7 +308,9 @@ mod tests {
         let condition = field("PodDisruptionBudget", "status.conditions.DisruptionAllowed");
         let template = field("StatefulSet", "spec.volumeClaimTemplates.0.spec.volumeName");
         assert_eq!(classify(&steps("a1 a2"), vec![condition.clone()]).wrong.len(), 1);
-        assert!(classify(&steps("a1 a2"), vec![condition, template]).wrong.is_empty());
+        assert!(classify(&steps("a1 a2"), vec![condition, template.clone()]).wrong.is_empty());
+        let unready = field("StatefulSet", "status.readyReplicas");
+        assert_eq!(classify(&steps("a1 a2"), vec![unready.clone(), template]).wrong, [unready]);
     }
 
     #[test]

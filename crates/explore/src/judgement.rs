@@ -82,12 +82,16 @@ impl Transition<'_> {
         judgement
     }
 
-    /// Returns whether a missing object is a leftover in the references: it is deleted with the last custom resource,
-    /// and comes back, as a claim does while its StatefulSet still exists.
+    /// Returns whether a missing claim is a leftover in the references: it is deleted with the last custom resource,
+    /// and its StatefulSet creates it again before that is gone too.
     fn lacks_leftover(&self, difference: &Symptom) -> bool {
         let Symptom::Count { object, actual, expected } = difference else { return false };
         let has_resource = |state: &Checkpoint| state.objects.iter().any(|other| other.id.builtin_kind().is_empty());
+        let mut sets = self.before.objects.iter().filter(|other| other.id.builtin_kind() == "StatefulSet");
+        let has_claim = |set: &Id| object.name.rsplit_once('-').is_some_and(|(name, _)| name.ends_with(&set.name));
         actual < expected
+            && object.builtin_kind() == "PersistentVolumeClaim"
+            && sets.any(|set| has_claim(&set.id))
             && has_resource(self.before)
             && !has_resource(self.after)
             && self.baseline.deletes(object, &self.steps)
@@ -239,9 +243,15 @@ mod tests {
 
     #[test]
     fn a_claim_that_returns_after_the_last_resource_is_deleted_may_be_missing() {
-        let claim = "PersistentVolumeClaim:spec.v=1";
-        for (remaining, is_deleted, expected) in [("", true, 0), ("", false, 1), ("Db:spec.v=1", true, 1)] {
-            let mut reference = run(&format!("Db:spec.v=1 {claim} > {claim} {remaining}"), 1);
+        let (of_set, other) = ("PersistentVolumeClaim:metadata.name=data-a-0", "PersistentVolumeClaim:metadata.name=b");
+        for (claim, remaining, is_deleted, expected) in [
+            (of_set, "", true, 0),
+            (of_set, "", false, 1),
+            (of_set, "Db:spec.v=1", true, 1),
+            (other, "", true, 1),
+            ("Secret:data.dump=1", "", true, 1),
+        ] {
+            let mut reference = run(&format!("Db:spec.v=1 StatefulSet:spec.v=1 {claim} > {claim} {remaining}"), 1);
             if is_deleted {
                 reference[1].deleted = run(claim, 1).remove(0).objects;
             }
@@ -249,7 +259,7 @@ mod tests {
             let (before, after) = (&reference[0], &run(&format!("> {remaining}"), 1)[1]);
             let transition = Transition { baseline, steps: 1..2, before, after, deleted_child: None };
             let symptoms = transition.judge(Some(&Fault::Downtime {}), Strictness::Strict).symptoms;
-            assert_eq!(symptoms.len(), expected, "{remaining} {is_deleted}");
+            assert_eq!(symptoms.len(), expected, "{claim} {remaining} {is_deleted}");
         }
     }
 

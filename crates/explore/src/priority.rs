@@ -7,10 +7,14 @@ use std::collections::BTreeMap;
 
 /// How far a perturbation is postponed for each earlier one that probably tests the same code.
 const REPETITION: Rank = 2;
+/// Puts the extra perturbations, apart from the most promising ones, after those that a pass needs.
+const POSTPONED: Rank = 1 << 20;
 
 /// A perturbation of some steps, with the rank that its plan gives it.
 pub(crate) struct Planned<'a> {
     pub rank: Rank,
+    /// Whether a pass does not need it.
+    pub is_extra: bool,
     pub actions: &'a [Action],
     pub perturbation: &'a Perturbation,
 }
@@ -25,6 +29,9 @@ pub(crate) fn ranks(planned: &[Planned<'_>]) -> Vec<Rank> {
         let earlier = repetitions.entry(case(&planned[index])).or_default();
         ranks[index] += *earlier * REPETITION;
         *earlier += 1;
+        if planned[index].is_extra && ranks[index] > 0 {
+            ranks[index] += POSTPONED;
+        }
     }
     ranks
 }
@@ -78,8 +85,12 @@ mod tests {
         let perturbations =
             faults.into_iter().map(|(step, rank, fault)| (rank, Perturbation { step, fault, early_step: false }));
         let perturbations: Vec<_> = perturbations.collect();
-        let planned =
-            perturbations.iter().map(|(rank, perturbation)| Planned { rank: *rank, actions: &actions, perturbation });
+        let planned = perturbations.iter().map(|(rank, perturbation)| Planned {
+            rank: *rank,
+            is_extra: perturbation.step > 3,
+            actions: &actions,
+            perturbation,
+        });
         ranks(&planned.collect::<Vec<_>>())
     }
 
@@ -92,6 +103,12 @@ mod tests {
     fn each_object_gets_a_crash_before_any_gets_a_second_one() {
         let faults = vec![(1, 0, crash("db-0")), (1, 1, crash("db-1")), (1, 2, crash("tls")), (3, 0, crash("tls"))];
         assert_eq!(reranked(faults), [0, 2, 0, 2]);
+    }
+
+    #[test]
+    fn only_the_most_promising_extra_perturbations_precede_the_needed_ones() {
+        let ranks = reranked(vec![(4, 0, crash("db-0")), (4, 1, crash("db-1")), (1, 9, Fault::Downtime {})]);
+        assert!(ranks[0] < ranks[2] && ranks[2] < ranks[1], "{ranks:?}");
     }
 
     #[test]

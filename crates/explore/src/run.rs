@@ -501,6 +501,19 @@ impl Run<'_> {
         judgement
     }
 
+    /// Returns the harm of a fault in the unfinished steps that no later work could undo.
+    fn irreversible_harm(&self) -> Vec<Symptom> {
+        let guide = self.guide.filter(|_| self.earlier_version().is_none());
+        let (Some(guide), Some(trial), Some(before)) = (guide, self.trial, self.checkpoints.last()) else {
+            return Vec::new();
+        };
+        let first = self.checkpoints.len();
+        let last = if trial.perturbation.step == first { trial.perturbation.last_step() } else { first };
+        let mut symptoms = self.judge(guide, first..last.min(guide.last_step) + 1, before).symptoms;
+        symptoms.retain(Symptom::is_final);
+        symptoms
+    }
+
     /// Returns how long a state with this worst symptom has to last.
     fn required_quiet(&self, symptom: Option<&Symptom>, hold: Duration) -> Duration {
         match (symptom, self.trial) {
@@ -560,10 +573,13 @@ impl Run<'_> {
         let has_stepped = self.user.advance(&self.cluster)?;
         tokio::time::sleep(TICK).await;
         if let Some(status) = self.operator.as_mut().and_then(Process::exit_status) {
-            if rig::has_lost_election(&self.log) {
-                return Err(Error::Rig(LostElection.into()).into());
-            }
-            return Err(Stop::Diverged(vec![Symptom::Exited { status: status.to_string() }]));
+            self.cluster.interceptor.state().journal.catch_up().map_err(|error| Error::Rig(error.into()))?;
+            let exit = (!rig::has_lost_election(&self.log)).then(|| Symptom::Exited { status: status.to_string() });
+            let symptoms = Vec::from_iter(exit.into_iter().chain(self.irreversible_harm()));
+            return Err(match symptoms.is_empty() {
+                true => Error::Rig(LostElection.into()).into(),
+                false => Stop::Diverged(symptoms),
+            });
         }
         let loads = [self.operator.as_mut().map(Process::load).unwrap_or_default(), self.user.load()];
         let used = loads.iter().map(|load| load.used).sum::<Duration>().min(TICK);

@@ -121,15 +121,22 @@ pub(crate) fn missing_work(evidence: Evidence, checks: &Checks, is_replay: bool)
     Some(Doubt { limit: Some(Limit::MissingWork), message })
 }
 
-/// Returns the doubt that follows from the numbers of perturbations. The `extra` ones do not raise the number that a pass needs.
-pub(crate) fn shortfall(report: &Report, extra: usize) -> Option<Doubt> {
+/// The numbers of the perturbations that count neither for a pass nor against it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Extras {
+    pub tested: usize,
+    pub not_run: usize,
+}
+
+/// Returns the doubt that follows from the numbers of perturbations.
+pub(crate) fn shortfall(report: &Report, extras: Extras) -> Option<Doubt> {
     let Report { tested, not_run, planned, .. } = *report;
     let (limit, message) = if tested == 0 && not_run > 0 {
         (None, "no perturbation was tested; raise --time".to_owned())
     } else if tested == 0 || tested < report.inapplicable.len() / 2 {
         let message = "most perturbations could not be injected, because the runs do not repeat; try a longer --settle";
         (None, message.to_owned())
-    } else if tested < not_run.saturating_sub(extra) {
+    } else if tested.saturating_sub(extras.tested) < not_run.saturating_sub(extras.not_run) {
         (Some(Limit::Incomplete), format!("only {tested} of {planned} perturbations were tested; raise --time"))
     } else {
         return None;
@@ -180,14 +187,15 @@ mod tests {
         ] {
             let report =
                 Report { tested, not_run, inapplicable: vec![String::new(); inapplicable], ..Report::default() };
-            assert_eq!(shortfall(&report, 0).map(|doubt| doubt.limit), expected, "{report:?}");
+            assert_eq!(shortfall(&report, Extras::default()).map(|doubt| doubt.limit), expected, "{report:?}");
         }
     }
 
     #[test]
-    fn extra_perturbations_do_not_make_a_pass_harder() {
-        for (tested, not_run, is_enough) in [(5, 25, true), (4, 26, false), (0, 10, false)] {
-            assert_eq!(shortfall(&Report { tested, not_run, ..Report::default() }, 20).is_none(), is_enough);
+    fn extra_perturbations_count_neither_for_a_pass_nor_against_it() {
+        for (tested, not_run, is_enough) in [(15, 25, true), (14, 26, false), (10, 21, false)] {
+            let report = Report { tested, not_run, ..Report::default() };
+            assert_eq!(shortfall(&report, Extras { tested: 10, not_run: 20 }).is_none(), is_enough, "{tested}");
         }
     }
 

@@ -67,7 +67,7 @@ impl Provisioner {
             "metadata" => map! { "name" => "standard", "annotations" => annotations },
             "provisioner" => OWN, "reclaimPolicy" => "Delete", "volumeBindingMode" => "Immediate",
         };
-        if self.context.expands_volumes() {
+        if self.context.expands_volumes() || self.context.constraint_mode().is_some() {
             class.insert("allowVolumeExpansion", true);
         }
         match self.context.api(&STORAGE_CLASSES).create("", &class.into()).await {

@@ -30,7 +30,15 @@ pub(super) fn build(container: &mut Container, directory: &Path) -> Result<Strin
 }
 
 fn main_file() -> Option<PathBuf> {
-    MAIN_FILES.iter().find_map(|text| <[PathBuf; 1]>::try_from(pattern::paths(text)).ok().map(|[file]| file))
+    MAIN_FILES.iter().find_map(|text| only_manager(pattern::paths(text)))
+}
+
+/// Returns the only file, or the only one that creates a manager of controller-runtime.
+fn only_manager(mut files: Vec<PathBuf>) -> Option<PathBuf> {
+    if files.len() > 1 {
+        files.retain(|file| fs::read_to_string(file).is_ok_and(|source| source.contains(".NewManager(")));
+    }
+    <[PathBuf; 1]>::try_from(files).ok().map(|[file]| file)
 }
 
 /// Builds a package with an overlay, which changes no file of the project.
@@ -107,6 +115,17 @@ spec:
         volumeMounts: [{name: certs, mountPath: /certs}]
       volumes: [{name: certs, secret: {secretName: certs}}]
 ";
+
+    #[test]
+    fn the_manager_is_found_among_several_commands() {
+        let directory = tempfile::tempdir().unwrap();
+        let [agent, operator] = ["agent.go", "operator.go"].map(|name| directory.path().join(name));
+        fs::write(&agent, "serve()").unwrap();
+        fs::write(&operator, "ctrl.NewManager(config, options)").unwrap();
+        assert_eq!(only_manager(vec![agent.clone(), operator.clone()]), Some(operator.clone()));
+        assert_eq!(only_manager(vec![agent.clone()]), Some(agent));
+        assert_eq!(only_manager(vec![operator.clone(), operator]), None);
+    }
 
     #[test]
     fn the_manager_gets_no_shared_port_and_no_file_of_its_image() {

@@ -34,8 +34,6 @@ const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
 const MAX_TRACE: u64 = 64 << 20;
 /// The time that a Pod takes to start, and that the container of a Job runs.
 const POD_DELAY: Duration = Duration::from_millis(100);
-/// A time that no run lasts.
-const NEVER: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// The environment that all runs share.
 pub struct Environment {
@@ -143,13 +141,14 @@ impl client::Transport for AsUser {
 
 /// Returns the context of the built-in controllers.
 fn new_context(server: Arc<Server>, environment: &Environment, checks: &Checks, strictness: Strictness) -> Context {
-    let pod_start = if checks.pending_pods { NEVER } else { POD_DELAY };
-    let simulated = Simulated { pod_start, pod_run: POD_DELAY, ..Simulated::default() };
+    let simulated = Simulated { pod_start: POD_DELAY, pod_run: POD_DELAY, ..Simulated::default() };
     let settings = Settings { root_ca: environment.authority.clone(), simulated, ..Settings::default() };
+    let context = Context::new(server, settings);
+    let context = if checks.pending_pods { context.with_pending_pods() } else { context };
     match strictness {
-        Strictness::Lenient => Context::new(server, settings),
+        Strictness::Lenient => context,
         // Otherwise the server would reject what the operator does after an edit of a volume's size.
-        Strictness::Strict => Context::new(server, settings).with_volume_expansion(),
+        Strictness::Strict => context.with_volume_expansion(),
     }
 }
 

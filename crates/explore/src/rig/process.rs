@@ -1,6 +1,7 @@
 //! A shell command with all its descendants, and whether any of them wants a CPU.
 
 use super::isolation::isolate;
+use regex::Regex;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, kill_process_group, waitpid};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -150,7 +151,10 @@ fn numbers(directory: &str) -> impl Iterator<Item = i32> + use<> {
 
 /// Returns whether the end of a log has the message of client-go for a leader that could not renew its lease in time.
 pub(crate) fn has_lost_election(log: &Path) -> bool {
-    last_lines(log, usize::MAX).iter().any(|line| line.to_lowercase().contains("failed to renew lease"))
+    let message = Regex::new(
+        r"(?-u)failed to renew lease [\w.-]+/[\w.-]+: |Failed to renew lease[[:punct:][:space:]]+lock[[:punct:]]",
+    );
+    message.is_ok_and(|message| last_lines(log, usize::MAX).iter().any(|line| message.is_match(line)))
 }
 
 /// Returns the end of a log.
@@ -167,6 +171,20 @@ pub(crate) fn last_lines(log: &Path, count: usize) -> Vec<String> {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_message_of_client_go_shows_a_lost_election() {
+        for (line, expected) in [
+            ("I0104 leaderelection.go:278] failed to renew lease default/db.example.com: timed out", true),
+            (r#"I0104 leaderelection.go:299] "Failed to renew lease" lock="default/db" err="timed out""#, true),
+            (r#"{"level":"info","msg":"Failed to renew lease","lock":"default/db"}"#, true),
+            ("vault: failed to renew lease of the token", false),
+        ] {
+            let log = tempfile::NamedTempFile::new().unwrap();
+            fs::write(&log, line).unwrap();
+            assert_eq!(has_lost_election(log.path()), expected, "{line}");
+        }
+    }
 
     #[test]
     fn a_descendant_outside_the_group_is_measured_and_killed() {

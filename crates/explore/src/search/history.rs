@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// The number of new clusters for a first comparison. Two are needed to recognize random values.
 pub(super) const SAMPLES: usize = 2;
+/// The number of steps whose history is checked even after `--time`. The cost of a check grows with its steps.
+const EARLY_STEPS: usize = 4;
 
 /// Compares runs with new clusters that get only the last manifests.
 pub(super) struct History<'a> {
@@ -103,6 +105,13 @@ impl<'a> History<'a> {
                 continue;
             }
             let steps = Sequence::describe(actions);
+            if is_enabled && search.is_late() && actions.len() > EARLY_STEPS {
+                search.doubt(
+                    Some(Limit::Incomplete),
+                    format!("the history from `{steps}` on was not checked; raise --time"),
+                );
+                break;
+            }
             match self.compare(actions, &runs[0], if is_enabled { SAMPLES } else { 0 })? {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
                     Some(symptom) if !is_enabled => search.warn(format!(
@@ -180,10 +189,19 @@ impl<'a> History<'a> {
         });
         let Differences { wrong, mut tolerated } = inputs::classify(actions, differences);
         tolerated.splice(..0, lost.tolerated.into_iter().chain(kept));
-        if !wrong.is_empty() && has_new_problem {
+        if !wrong.is_empty() && (has_new_problem || fresh.states.iter().all(|state| self.is_stalled(state))) {
             return Ok(Comparison::Impossible(Failure::default()));
         }
         Ok(Comparison::Compared { wrong, tolerated })
+    }
+
+    /// Returns whether a resource is unready in a new cluster, unless the user expects that. Its operator may wait for
+    /// something, such as an answer from a Pod, before it applies any edit.
+    fn is_stalled(&self, state: &Checkpoint) -> bool {
+        let Search { checks, runner, .. } = self.search;
+        !checks.pending_pods
+            && !checks.accept.contains(&Limit::NeverReady)
+            && !never_ready(std::slice::from_ref(state), runner.rules.strictness).is_empty()
     }
 
     /// Returns whether a state reports a problem that the first versions of the user's manifests do not cause. An

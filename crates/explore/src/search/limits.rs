@@ -1,16 +1,17 @@
 //! Reports the limits that the undisturbed runs put on testing.
 
 use super::{Search, uses_samples};
+use crate::checks::Strictness;
 use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
 use crate::reference::{self, Reference};
-use crate::report::{PODS, obstacle, rejections};
+use crate::report::{PODS, missing_crds, obstacle, rejections};
 use crate::rig::{self, Activity};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::verdict::missing_work;
 use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Search<'_> {
     /// Records the doubts, the warnings and the masked fields of a reference.
@@ -44,8 +45,12 @@ impl Search<'_> {
         }
         let mut never_ready = evidence::never_ready(&runs[0].checkpoints, self.runner.rules.strictness);
         if self.checks.pending_pods {
-            self.warn("no Pod has started because of --pending-pods, so the work that follows was not explored".into());
-            never_ready.clear();
+            self.warn("--pending-pods keeps Pods from starting, so the work that follows was not explored".to_owned());
+            // An operator that has asked for no Pod cannot be waiting for one.
+            let mut writes = runs[0].activities.iter().skip(1).flat_map(|activity| &activity.writes);
+            if writes.any(|write| write.id.is_workload() || write.id.builtin_kind() == "Pod") {
+                never_ready.clear();
+            }
         }
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         let has_findings = !self.outcome.lock().report.findings.is_empty();
@@ -58,6 +63,9 @@ impl Search<'_> {
         {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
+        if is_given && self.runner.rules.strictness == Strictness::Strict {
+            self.note_idle_controllers(&reference.sequence.actions, &runs[0]);
+        }
         if is_given && !has_findings {
             self.note_assumptions(&runs[0]);
             if !is_replay {
@@ -65,7 +73,10 @@ impl Search<'_> {
             }
         }
         for id in never_ready {
-            let remedy = obstacle(&runs[0]).unwrap_or_else(|| format!("raise --settle, or {PODS}"));
+            let remedy = obstacle(&runs[0]).unwrap_or_else(|| match self.checks.pending_pods {
+                true => "the operator created no workload, so it does not wait for a Pod".to_owned(),
+                false => format!("raise --settle, or {PODS}"),
+            });
             let message = format!("{id} never became ready; {remedy}");
             // A derived sequence may lack the later step that makes the resource ready.
             if is_given { self.doubt(Some(Limit::NeverReady), message) } else { self.warn(message) }
@@ -81,6 +92,21 @@ impl Search<'_> {
         for kind in self.runner.scenario.data_kinds.iter().filter(|_| is_given) {
             if !objects().any(|object| object.id.kind.eq_ignore_ascii_case(kind)) {
                 self.warn(format!("--data-kind {kind} matches no object"));
+            }
+        }
+    }
+
+    /// Records a doubt for each custom kind that gets no reaction while a CRD is missing, which stops a controller.
+    fn note_idle_controllers(&self, actions: &[Action], run: &Recording) {
+        let mut reactions = BTreeMap::<&str, bool>::new();
+        for (action, activity) in actions.iter().zip(run.activities.iter().skip(1)) {
+            for manifest in action.manifests.iter().filter(|manifest| manifest.id.builtin_kind().is_empty()) {
+                *reactions.entry(&manifest.id.kind).or_default() |= !activity.writes.is_empty();
+            }
+        }
+        for (kind, _) in reactions.into_iter().filter(|(_, has_reaction)| !has_reaction) {
+            if let Some(cause) = missing_crds(run) {
+                self.doubt(Some(Limit::MissingWork), format!("no {kind} got a reaction, and {cause}"));
             }
         }
     }

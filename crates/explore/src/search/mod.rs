@@ -17,7 +17,7 @@ use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::{Recording, Runner, Trial};
 use crate::scenario::{Action, Sequence};
 use crate::state::{Object, Rules, Symptom};
-use crate::verdict::shortfall;
+use crate::verdict::{Extras, shortfall};
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
 use edits::Selected;
 use history::History;
@@ -146,7 +146,7 @@ pub fn investigate(
         options,
         jobs,
         started: Instant::now(),
-        extra: AtomicUsize::new(0),
+        extras: Mutex::default(),
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
     };
@@ -172,8 +172,7 @@ struct Search<'a> {
     options: &'a Options<'a>,
     jobs: AtomicUsize,
     started: Instant,
-    /// The number of planned perturbations that a pass does not need.
-    extra: AtomicUsize,
+    extras: Mutex<Extras>,
     outcome: Mutex<Outcome>,
     /// The differences after faults that have a hint.
     hinted: Mutex<Vec<Symptom>>,
@@ -199,7 +198,7 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
-        let shortfall = shortfall(report, self.extra.into_inner());
+        let shortfall = shortfall(report, self.extras.into_inner());
         if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !is_interrupted) {
             outcome.doubt(doubt, &self.checks.accept);
         }
@@ -369,6 +368,7 @@ impl Search<'_> {
         if self.checks.edits > 0 {
             let cases = planned.iter().map(|(rank, reference, perturbation)| Planned {
                 rank: *rank,
+                is_extra: reference.is_extra(perturbation),
                 actions: &reference.sequence.actions,
                 perturbation,
             });
@@ -407,13 +407,14 @@ impl Search<'_> {
 
     fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
         self.outcome.lock().report.planned += planned.len();
-        let extra = planned.iter().filter(|(reference, perturbation)| reference.is_extra(perturbation));
-        self.extra.fetch_add(extra.count(), Ordering::Relaxed);
         let results = self.in_parallel(planned, |(reference, perturbation)| {
+            let is_extra = reference.is_extra(perturbation);
             if self.is_late() {
+                self.extras.lock().not_run += usize::from(is_extra);
                 return Ok(());
             }
             let is_tested = self.perturb(reference, perturbation)?;
+            self.extras.lock().tested += usize::from(is_extra && is_tested);
             if !is_tested && matches!(perturbation.fault, Fault::Upgrade {}) {
                 let message =
                     format!("the earlier version failed or changed nothing, so this was not tested: {perturbation}");
@@ -475,7 +476,8 @@ impl Search<'_> {
             let repeat =
                 || Ok::<_, Error>(attempt(&is_same, &rendered)?.filter(|run| run.symptoms.iter().any(is_same)));
             if (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose()?.is_none() {
-                self.unrepeated(&symptom, &format!("if {perturbation}"));
+                let gravest = run.symptoms.iter().find(|other| other.is_grave()).unwrap_or(&symptom);
+                self.unrepeated(gravest, &format!("if {perturbation}"));
                 return Ok(true);
             }
         }

@@ -285,6 +285,9 @@ impl Rules {
         let exact = Exact::of(&id, text(&metadata["uid"]), &value);
         let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
+        if self.strictness == Strictness::Strict {
+            escape_stars(&mut value);
+        }
         normalize(&mut value, Place { exposure, generation, literals: &self.literals, in_status: false });
         // In a custom resource that the operator creates, any empty map can be a switch, as in `selfSigned: {}`.
         let has_switches =
@@ -359,6 +362,14 @@ struct Place<'a> {
 }
 
 /// Masks times, UIDs and confidential values, turns lists with keys into maps, and sorts the others in a status.
+/// Writes the annotations whose value is `*` as `[*]`, so that they differ from those with a masked time.
+fn escape_stars(object: &mut Value) {
+    for pointer in ["/metadata/annotations", "/spec/template/metadata/annotations"] {
+        let annotations = object.pointer_mut(pointer).and_then(Value::as_object_mut).into_iter().flatten();
+        annotations.filter(|(_, value)| **value == "*").for_each(|(_, value)| *value = "[*]".into());
+    }
+}
+
 fn normalize(value: &mut Value, mut place: Place<'_>) {
     if value["kind"] == "Secret" && place.exposure != Exposure::Masked {
         place.exposure = Exposure::Secret;
@@ -586,6 +597,14 @@ mod tests {
     fn host_ipc_is_not_an_address() {
         let object = Rules::default().reduce(json!({"metadata": {}, "hostIP": "a", "hostIPC": true})).unwrap();
         assert_eq!(Vec::from_iter(object.fields.keys()), [".hostIPC"]);
+    }
+
+    #[test]
+    fn a_literal_star_in_an_annotation_differs_from_a_time() {
+        let annotations = json!({"origin": "*", "updated": "2030-01-01T00:00:00Z"});
+        let object = json!({"kind": "Service", "metadata": {"annotations": annotations}});
+        let fields = Rules::default().reduce(object).unwrap().fields;
+        assert_eq!([&fields[".metadata.annotations.origin"], &fields[".metadata.annotations.updated"]], ["[*]", "*"]);
     }
 
     #[test]

@@ -89,7 +89,7 @@ pub struct Args {
     #[arg(long)]
     webhooks: bool,
 
-    /// Keep every Pod pending, for an operator that would otherwise wait for an answer from its Pods
+    /// Keep Pods pending, except those of Jobs, for an operator that would otherwise wait for an answer from its Pods
     #[arg(long)]
     pending_pods: bool,
 

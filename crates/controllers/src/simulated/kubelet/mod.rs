@@ -110,7 +110,10 @@ impl Controller for Kubelet {
             }
             _ => return Ok(None),
         };
-        let script = Script::of(&pod, &self.context.settings().simulated);
+        let mut script = Script::of(&pod, &self.context.settings().simulated);
+        if self.context.holds_pods() {
+            script.hold();
+        }
         let (sources, mode) = (self.read_sources(&pod).await?, self.context.kubelet_mode());
         let checks_all = self.context.constraint_mode().is_some();
         let is_new = checks_all && pods::is_active(&pod) && !pod.sub("status").has("startTime");

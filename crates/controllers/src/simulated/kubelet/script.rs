@@ -104,6 +104,13 @@ impl Script {
         script
     }
 
+    /// Keeps the Pod pending for a month, unless it runs to completion.
+    pub fn hold(&mut self) {
+        if self.restarts_always {
+            self.start_after = Duration::from_secs(30 * 24 * 3600);
+        }
+    }
+
     /// Returns the behavior of a container. Its own annotations take precedence over the shared ones.
     pub fn behavior(&self, container: &Container<'_>) -> Behavior<'_> {
         let own = self.by_container.get(container.name());
