@@ -74,7 +74,6 @@ fn child_application(script: &mut Script) {
 
 /// An Application whose definition is gone still heals its objects, and deletes nothing.
 fn deleted_definition(script: &mut Script) {
-    script.exclude_restore();
     let (_, settings) = shop_ids(script);
     let definition = store(script, "1");
     script.prepare([definition.clone()]);

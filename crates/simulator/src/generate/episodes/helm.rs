@@ -114,7 +114,6 @@ fn values_source(script: &mut Script) {
 
 /// A release neither adopts nor deletes an object of a user.
 fn foreign_object(script: &mut Script) {
-    script.exclude_restore();
     let (application, settings) = shop_ids(script);
     script.prepare([config_map(&script.path("settings"), json!({"version": "own"}))]);
     script.stays(&settings);

@@ -190,7 +190,6 @@ fn legacy_objects(script: &mut Script) {
 
 /// `take-over` does not take the object of another Application, and its failure deletes nothing.
 fn contested_object(script: &mut Script) {
-    script.exclude_restore();
     let [owner, mut rival] = ["owner", "rival"].map(|name| Parent::new(script, APPLICATION, name));
     let version = |script: &Script, version| [config_map(&script.path("settings"), json!({"version": version}))];
     let settings = script.id("ConfigMap", "settings");

@@ -118,7 +118,6 @@ fn relabelled_namespace(script: &mut Script) {
 
 /// A request refreshes a copy, and replaces one that is immutable.
 fn copied_objects(script: &mut Script) {
-    script.exclude_restore();
     let source = |version| {
         let fields = json!({"metadata": {"labels": {"copy": "yes"}}, "immutable": true, "data": {"version": version}});
         object("ConfigMap", "default/source", fields)
@@ -140,7 +139,6 @@ fn copied_objects(script: &mut Script) {
 
 /// An execution account may change the protected objects of its own replication, and no others.
 fn execution_account(script: &mut Script) {
-    script.exclude_restore();
     let namespaces = [script.name.to_owned(), script.second_namespace()];
     let bindings = namespaces.map(|name| role_binding(&format!("{name}/operator"), "admin", User::Operator.name()));
     script.prepare(bindings.into_iter().chain([object("ServiceAccount", "kube-system/operator", json!({}))]));
