@@ -104,10 +104,9 @@ impl Search<'_> {
                 *reactions.entry(&manifest.id.kind).or_default() |= !activity.writes.is_empty();
             }
         }
+        let Some(cause) = missing_crds(run) else { return };
         for (kind, _) in reactions.into_iter().filter(|(_, has_reaction)| !has_reaction) {
-            if let Some(cause) = missing_crds(run) {
-                self.doubt(Some(Limit::MissingWork), format!("no {kind} got a reaction, and {cause}"));
-            }
+            self.doubt(Some(Limit::MissingWork), format!("no {kind} got a reaction, and {cause}"));
         }
     }
 

@@ -211,7 +211,7 @@ pub(crate) struct Rules {
     pub ignore: Vec<Ignore>,
     pub data_kinds: Vec<String>,
     pub strictness: Strictness,
-    /// Whether no Pod starts. A rollout then stops at whichever version its first Pod happened to get.
+    /// Whether the Pods of workloads stay pending. A rollout then stops at whichever version its first Pod happened to get.
     pub has_pending_pods: bool,
     /// The UUIDs and times that the user has written. They are the same in every run, so they are compared.
     pub literals: BTreeSet<String>,
