@@ -12,8 +12,6 @@ use std::sync::Arc;
 
 pub(crate) struct Reference {
     pub sequence: Sequence,
-    /// The first step whose faults are extra: it gets only crashes and stale restarts, as far as the time allows.
-    first_extra: Option<usize>,
     /// At least one complete run.
     pub runs: RwLock<Vec<Recording>>,
     /// For each step, a run of its `alternative`, once one was needed.
@@ -23,23 +21,14 @@ pub(crate) struct Reference {
 impl Reference {
     pub fn new(sequence: Sequence, runs: Vec<Recording>) -> Reference {
         let alternatives = sequence.actions.iter().map(|_| Mutex::default()).collect();
-        Reference { sequence, first_extra: None, runs: RwLock::new(runs), alternatives }
-    }
-
-    pub fn with_extra_from(self, step: usize) -> Reference {
-        Reference { first_extra: Some(step), ..self }
-    }
-
-    /// Returns whether a pass does not need a perturbation.
-    pub fn is_extra(&self, perturbation: &Perturbation) -> bool {
-        self.first_extra.is_some_and(|step| perturbation.last_step() >= step)
+        Reference { sequence, runs: RwLock::new(runs), alternatives }
     }
 
     /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them.
     pub fn includes(&self, perturbation: &Perturbation) -> bool {
         let is_restart = matches!(perturbation.fault, Fault::Crash { .. } | Fault::StaleRestart { .. });
-        perturbation.last_step() >= self.sequence.first_new
-            && (!self.is_extra(perturbation) || is_restart && !perturbation.early_step)
+        let step = perturbation.last_step();
+        step >= self.sequence.first_new && (!self.sequence.is_extra(step) || is_restart && !perturbation.early_step)
     }
 
     /// Returns the number of steps before the first command that changes an object. Up to there, the manifests

@@ -301,9 +301,20 @@ pub(crate) struct Sequence {
     pub actions: Vec<Action>,
     /// The first step that no earlier sequence has in this place.
     pub first_new: usize,
+    /// The first step whose faults are extra: it gets only crashes and stale restarts, as far as the time allows.
+    pub first_extra: Option<usize>,
 }
 
 impl Sequence {
+    pub fn new(actions: Vec<Action>, first_new: usize) -> Sequence {
+        Sequence { actions, first_new, first_extra: None }
+    }
+
+    /// Returns whether a pass needs no fault from a step on.
+    pub fn is_extra(&self, step: usize) -> bool {
+        self.first_extra.is_some_and(|first| step >= first)
+    }
+
     /// Returns steps as they appear in messages.
     pub fn describe(actions: &[Action]) -> String {
         actions.iter().map(Action::to_string).collect::<Vec<_>>().join(" ")
@@ -321,7 +332,7 @@ impl Sequence {
                 actions.push(Action { step: Step::Delete(path.clone()), ..action.clone() });
             }
         }
-        (actions.len() > self.actions.len()).then(|| Sequence { actions, first_new: self.actions.len() + 1 })
+        (actions.len() > self.actions.len()).then(|| Sequence::new(actions, self.actions.len() + 1))
     }
 
     /// Returns whether another sequence has all of these steps at its start.
@@ -343,7 +354,7 @@ impl Sequence {
             let actions = [&self.actions[..=index], &ending].concat();
             let shared = actions.iter().zip(&self.actions).take_while(|(a, b)| a.step == b.step).count();
             if shared < actions.len() {
-                derived.push(Sequence { actions, first_new: shared + 1 });
+                derived.push(Sequence::new(actions, shared + 1));
             }
         }
         derived
@@ -395,7 +406,7 @@ mod tests {
         let loaded = load(&[("a.yaml", MANIFEST)]).unwrap();
         let derive = |steps: &str| {
             let actions = steps.split(' ').map(|it| Action { step: it.parse().unwrap(), ..loaded.clone() }).collect();
-            let derived = Sequence { actions, first_new: 0 }.derive();
+            let derived = Sequence::new(actions, 0).derive();
             derived.iter().map(|it| format!("{it} from {}", it.first_new)).collect::<Vec<_>>()
         };
         assert_eq!(derive("a b delete:b"), ["a delete:a a from 2", "a b a from 3"]);
@@ -406,9 +417,7 @@ mod tests {
     fn each_remaining_custom_resource_is_deleted_once() {
         let delete = |manifest: &str, steps: &str| {
             let action = |step: &str| Action::new(step.parse().unwrap(), vec![Manifest::of(manifest)]);
-            Sequence { actions: steps.split(' ').map(action).collect(), first_new: 0 }
-                .with_deletion()
-                .map(|it| it.to_string())
+            Sequence::new(steps.split(' ').map(action).collect(), 0).with_deletion().map(|it| it.to_string())
         };
         let custom = MANIFEST.replace("v1", "example.com/v1");
         assert_eq!(delete(&custom, "a b").unwrap(), "a b delete:b");

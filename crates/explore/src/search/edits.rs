@@ -20,25 +20,11 @@ struct Case {
     candidate: Candidate,
 }
 
-/// The steps of an edit that gets faults.
-pub(super) struct Selected {
-    pub sequence: Sequence,
-    /// The first step whose faults are extra.
-    pub first_extra: usize,
-}
-
 /// The result of an edit and its revert.
 struct Tried {
     coverage: Coverage,
     /// For each of the two steps up to the first that is not known to be right, the objects that it creates or deletes.
     turnover: Vec<BTreeSet<(Id, bool)>>,
-}
-
-impl Selected {
-    /// Returns whether a pass needs none of its faults.
-    pub fn is_extra(&self) -> bool {
-        self.first_extra <= self.sequence.first_new
-    }
 }
 
 impl From<Coverage> for Tried {
@@ -49,7 +35,7 @@ impl From<Coverage> for Tried {
 
 impl History<'_> {
     /// Tries the selected edits. Returns the sequences of edits that get faults.
-    pub fn try_edits(&self) -> Result<Vec<Selected>, Error> {
+    pub fn try_edits(&self) -> Result<Vec<Sequence>, Error> {
         let search = self.search;
         let mut cases = self.cases();
         for Case { candidate, .. } in &cases {
@@ -85,7 +71,7 @@ impl History<'_> {
 
     /// Selects the first effective edit for all faults. Each edit that creates or deletes another object than the
     /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data.
-    fn sequences(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Selected>, Error> {
+    fn sequences(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Sequence>, Error> {
         let first = tried.iter().position(|result| result.coverage == Coverage::Applied);
         let mut covered = BTreeSet::new();
         let mut sequences = Vec::new();
@@ -101,10 +87,10 @@ impl History<'_> {
             if is_new && result.turnover.len() > 1 {
                 actions.push(actions[case.sample].clone());
             }
-            let first_extra = first_new + usize::from(Some(index) == first);
-            sequences.push(Selected { sequence: Sequence { actions, first_new }, first_extra });
+            let first_extra = Some(first_new + usize::from(Some(index) == first));
+            sequences.push(Sequence { actions, first_new, first_extra });
         }
-        sequences.sort_by_key(Selected::is_extra);
+        sequences.sort_by_key(|sequence| sequence.is_extra(sequence.first_new));
         Ok(sequences)
     }
 

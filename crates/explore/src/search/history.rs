@@ -92,7 +92,7 @@ impl<'a> History<'a> {
     pub fn check(&self, reference: &Reference) -> Result<Option<usize>, Error> {
         let (search, runs) = (self.search, reference.runs.read());
         let is_enabled = search.checks.oracles.contains(&Oracle::History);
-        let Sequence { actions, first_new } = &reference.sequence;
+        let Sequence { actions, first_new, .. } = &reference.sequence;
         let last = reference.declarative_steps();
         if let Some(command) = actions.get(last).filter(|_| is_enabled) {
             search.warn(format!(

@@ -19,7 +19,6 @@ use crate::scenario::{Action, Sequence};
 use crate::state::{Object, Rules, Symptom};
 use crate::verdict::{Extras, shortfall};
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
-use edits::Selected;
 use history::History;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -150,7 +149,7 @@ pub fn investigate(
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
     };
-    search.run(Sequence { actions, first_new: 0 })
+    search.run(Sequence::new(actions, 0))
 }
 
 /// Returns whether the steps are the samples of a project, which the user has not selected.
@@ -245,19 +244,18 @@ impl Search<'_> {
     }
 
     /// Records the references of edits. The extra ones leave most of the remaining time to the faults.
-    fn references_of_edits(&self, edited: &[Selected]) -> Result<Vec<Reference>, Error> {
+    fn references_of_edits(&self, edited: &[Sequence]) -> Result<Vec<Reference>, Error> {
         let elapsed = self.started.elapsed();
         let deadline = elapsed + self.options.time.saturating_sub(elapsed) / 4;
         let mut references = Vec::new();
         // The runs of one reference are parallel already.
         for batch in edited.chunks((self.jobs() / REFERENCES).max(1)) {
-            let recorded = self.in_parallel(batch, |selected| {
-                let Selected { sequence, first_extra } = selected;
-                if selected.is_extra() && self.started.elapsed() >= deadline {
+            let recorded = self.in_parallel(batch, |sequence| {
+                if sequence.is_extra(sequence.first_new) && self.started.elapsed() >= deadline {
                     self.warn(format!("`{sequence}` got no faults; raise --time"));
                     return Ok(None);
                 }
-                Ok(self.reference(sequence.clone())?.map(|reference| reference.with_extra_from(*first_extra)))
+                self.reference(sequence.clone())
             })?;
             references.extend(recorded.into_iter().flatten());
         }
@@ -368,7 +366,7 @@ impl Search<'_> {
         if self.checks.edits > 0 {
             let cases = planned.iter().map(|(rank, reference, perturbation)| Planned {
                 rank: *rank,
-                is_extra: reference.is_extra(perturbation),
+                is_extra: reference.sequence.is_extra(perturbation.last_step()),
                 actions: &reference.sequence.actions,
                 perturbation,
             });
@@ -408,7 +406,7 @@ impl Search<'_> {
     fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
         self.outcome.lock().report.planned += planned.len();
         let results = self.in_parallel(planned, |(reference, perturbation)| {
-            let is_extra = reference.is_extra(perturbation);
+            let is_extra = reference.sequence.is_extra(perturbation.last_step());
             if self.is_late() {
                 self.extras.lock().not_run += usize::from(is_extra);
                 return Ok(());
