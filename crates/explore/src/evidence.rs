@@ -3,7 +3,7 @@
 use crate::checks::Strictness;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
-use crate::state::{Change, Checkpoint, Fields, Id, Readiness, Symptom, is_within, text};
+use crate::state::{Change, Checkpoint, Fields, Id, Object, Readiness, Symptom, is_within, text};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -149,8 +149,7 @@ fn has_result(fields: &Fields) -> bool {
 fn signal(path: &str, value: &Value) -> Signal {
     let name = path.strip_prefix(".status").unwrap_or(path);
     let is_false = *value == false || value == "False";
-    // `*` is a masked time or UID.
-    let is_empty = *value == 0 || matches!(value.as_str(), Some("" | "*" | "Unknown"));
+    let is_empty = *value == 0 || matches!(value.as_str(), Some("" | Object::VOLATILE | "Unknown"));
     let is_halted = matches!(Readiness::of(text(value)), Readiness::NotReady | Readiness::Paused);
     match name {
         _ if Readiness::PHASES.contains(&path) && is_halted => Signal::Problem,

@@ -161,7 +161,7 @@ fn may_be_intended(difference: &Symptom, is_edit: bool) -> bool {
         Symptom::Field { field, expected: None, .. } if *field == Object::DELETION[1..] => false,
         // The time of an update, or of a restart as `kubectl rollout restart` leaves it.
         Symptom::Field { field, actual: Some(time), expected: None, .. }
-            if time == "\"*\""
+            if time.trim_matches('"') == Object::VOLATILE
                 && (is_within(field, "spec.template.metadata.annotations")
                     || is_within(field, "metadata.annotations")) =>
         {
@@ -287,9 +287,11 @@ mod tests {
 
     #[test]
     fn the_time_of_an_update_may_remain_in_an_annotation() {
-        for (field, value, wrong) in
-            [("metadata.annotations.updated", "*", 0), ("metadata.annotations.tier", "a", 1), ("data.updated", "*", 1)]
-        {
+        for (field, value, wrong) in [
+            ("metadata.annotations.updated", Object::VOLATILE, 0),
+            ("metadata.annotations.origin", "*", 1),
+            ("data.updated", Object::VOLATILE, 1),
+        ] {
             let object = Id::of(&serde_json::json!({"kind": "ConfigMap"}));
             let extra =
                 Symptom::Field { object, field: field.into(), actual: Some(format!("{value:?}")), expected: None };

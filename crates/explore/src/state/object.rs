@@ -124,6 +124,8 @@ pub(crate) struct Object {
 impl Object {
     pub const DELETION: &str = ".metadata.deletionTimestamp";
     pub const TEMPLATE: &str = ".spec.template";
+    /// The value of a field that has only a time or a UID. Within a longer text, `*` stands for one.
+    pub const VOLATILE: &str = "<time or UID>";
 
     pub fn is_terminating(&self) -> bool {
         self.fields.contains_key(Self::DELETION)
@@ -285,9 +287,6 @@ impl Rules {
         let exact = Exact::of(&id, text(&metadata["uid"]), &value);
         let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
-        if self.strictness == Strictness::Strict {
-            escape_stars(&mut value);
-        }
         normalize(&mut value, Place { exposure, generation, literals: &self.literals, in_status: false });
         // In a custom resource that the operator creates, any empty map can be a switch, as in `selfSigned: {}`.
         let has_switches =
@@ -362,14 +361,6 @@ struct Place<'a> {
 }
 
 /// Masks times, UIDs and confidential values, turns lists with keys into maps, and sorts the others in a status.
-/// Writes the annotations whose value is `*` as `[*]`, so that they differ from those with a masked time.
-fn escape_stars(object: &mut Value) {
-    for pointer in ["/metadata/annotations", "/spec/template/metadata/annotations"] {
-        let annotations = object.pointer_mut(pointer).and_then(Value::as_object_mut).into_iter().flatten();
-        annotations.filter(|(_, value)| **value == "*").for_each(|(_, value)| *value = "[*]".into());
-    }
-}
-
 fn normalize(value: &mut Value, mut place: Place<'_>) {
     if value["kind"] == "Secret" && place.exposure != Exposure::Masked {
         place.exposure = Exposure::Secret;
@@ -404,7 +395,10 @@ fn normalize(value: &mut Value, mut place: Place<'_>) {
         }
         Value::String(text) if !text.is_empty() => {
             if let Some(volatile) = VOLATILE.as_ref().filter(|_| text.len() > 18) {
-                let replacement = |found: &Captures<'_>| place.literals.get(&found[0]).map_or("*", String::as_str);
+                let replacement = |found: &Captures<'_>| {
+                    let placeholder = if found[0].len() == text.len() { Object::VOLATILE } else { "*" };
+                    place.literals.get(&found[0]).map_or(placeholder, String::as_str)
+                };
                 *text = volatile.replace_all(text, replacement).into_owned();
             }
             if place.exposure == Exposure::Masked || mentions_secret(text.as_bytes()) {
@@ -604,7 +598,8 @@ mod tests {
         let annotations = json!({"origin": "*", "updated": "2030-01-01T00:00:00Z"});
         let object = json!({"kind": "Service", "metadata": {"annotations": annotations}});
         let fields = Rules::default().reduce(object).unwrap().fields;
-        assert_eq!([&fields[".metadata.annotations.origin"], &fields[".metadata.annotations.updated"]], ["[*]", "*"]);
+        assert_eq!(fields[".metadata.annotations.origin"], "*");
+        assert_eq!(fields[".metadata.annotations.updated"], Object::VOLATILE);
     }
 
     #[test]
