@@ -135,6 +135,11 @@ def test_an_operator_that_talks_to_its_pods_is_explored_with_pending_ones(work: 
     expect(explore(work, 1, "--replay", finding["replay"]).stdout, "gets a new value for data.id")
 
 
+def test_a_replay_file_keeps_pods_pending(work: Path) -> None:
+    result = explore(work, 1, f"--replay={FIXTURE.with_name('replay-2-pending-pods.yaml')}")
+    expect(result.stdout + result.stderr, "gets a new value for data.id", "keeps Pods from starting")
+
+
 def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> None:
     report = json.loads(inject(work, 2, "external fails", {"type": "restart"}, "-ojson", "--pending-pods"))
     assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready"], report

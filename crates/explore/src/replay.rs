@@ -187,7 +187,9 @@ mod tests {
 
     #[test]
     fn each_version_of_the_format_is_read_and_written() {
-        for fixture in [FIXTURE, SECOND, include_str!("../fixtures/replay-2-lenient.yaml")] {
+        let lenient = include_str!("../fixtures/replay-2-lenient.yaml");
+        let pending_pods = include_str!("../fixtures/replay-2-pending-pods.yaml");
+        for fixture in [FIXTURE, SECOND, lenient, pending_pods] {
             assert_eq!(Replay::parse(fixture.as_bytes()).unwrap().to_yaml().unwrap(), fixture);
         }
     }
