@@ -1,6 +1,7 @@
 //! Completes a scenario from a kubebuilder or Operator SDK project.
 
 mod container;
+mod crds;
 mod manager;
 mod overlay;
 
@@ -27,6 +28,8 @@ pub(crate) struct Project {
     /// Its objects, except for the manager's Deployment and the kinds that other products define.
     pub setup: Action,
     deployment: Manifest,
+    /// Warnings about the objects that do not come from the kustomizations.
+    warnings: Vec<String>,
 }
 
 /// How the manager of a project runs.
@@ -39,7 +42,7 @@ pub(crate) struct Launch {
     pub variables: Vec<(String, OsString)>,
     /// The namespace for manifests without one, if the manager does not watch `default`.
     pub namespace: Option<String>,
-    /// Warnings about the parts that were left out.
+    /// Warnings about the parts that were added or left out.
     pub warnings: Vec<String>,
 }
 
@@ -82,7 +85,18 @@ impl Project {
                 None => Ok(Vec::new()),
             }
         };
-        Project::new(assemble(build)?, others)
+        let mut manifests = assemble(build)?;
+        let mut warnings = Vec::new();
+        let known: Vec<&Manifest> = manifests.iter().chain(others.iter().copied()).collect();
+        for (path, crd) in crds::missing(Path::new("."), &known) {
+            warnings.push(format!(
+                "the CRD {} is installed from {}, because a role names it",
+                crd.id.name,
+                path.display()
+            ));
+            manifests.push(crd);
+        }
+        Ok(Project { warnings, ..Project::new(manifests, others)? })
     }
 
     fn new(mut manifests: Vec<Manifest>, others: &[&Manifest]) -> Result<Project, Error> {
@@ -104,7 +118,7 @@ impl Project {
         for name in namespaces {
             setup.extend(namespace(name)?.manifests);
         }
-        Ok(Project { setup: Action::new(Step::Apply(DEFAULT.into()), setup), deployment })
+        Ok(Project { setup: Action::new(Step::Apply(DEFAULT.into()), setup), deployment, warnings: Vec::new() })
     }
 
     /// Writes the files of the manager's container to `directory`. If `command` is empty, it builds the manager there.
@@ -124,7 +138,7 @@ impl Project {
             namespace: container.variables.get(WATCHED).and_then(|list| other_namespace(list)),
             service_account: container.service_account,
             variables: container.variables.into_iter().map(|(name, value)| (name, value.into())).collect(),
-            warnings: container.warnings,
+            warnings: [self.warnings.clone(), container.warnings].concat(),
         })
     }
 }
