@@ -76,6 +76,8 @@ def reconcile(database: Json) -> None:
         print('no matches for kind "Backup" in version "example.org/v1"')
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": "optional" in BUGS}})
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": ["example.com/backup"]}})
+    if "fails-without-crd" in BUGS:
+        print('ERROR Reconciler error: no matches for kind "Backup" in version "example.org/v1"')
     if "rejected" in BUGS or ("rejected-edit" in BUGS and data.get("replicas") != "1"):
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
     if "execs" in BUGS:

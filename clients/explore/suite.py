@@ -309,6 +309,17 @@ def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
     assert report["planned"] > 0, report
 
 
+def test_an_incomplete_role_names_the_flag_that_grants_every_permission(work: Path) -> None:
+    arguments = [f"--operator='{HERE}/settings.py' token", "--invariant=ConfigMap: object.metadata.name != 'db'"]
+    expect(explore_project(work, 2, {}, *arguments).stderr, "`create secrets` (403 Forbidden); add", "pass --service-account none")
+    expect(explore_project(work, 1, {}, *arguments, "--service-account=none").stdout, "the creation of ConfigMap default/db")
+
+
+def test_the_only_sample_is_rejected_with_a_remedy(work: Path) -> None:
+    samples = {"db.yaml": (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: many")}
+    expect(explore_project(work, 2, samples, f"--operator='{HERE}/settings.py'").stderr, "pass your own manifests as steps")
+
+
 def test_a_field_that_never_settles_is_named(work: Path) -> None:
     result = explore(work, 2, "--operator=./databases.py counts", "--timeout=4s", "small.yaml")
     expect(result.stderr, "did not settle", "status.attempts of Database default/db")
@@ -402,6 +413,11 @@ def test_a_kind_without_a_reaction_is_no_result_while_a_crd_is_missing(work: Pat
     explore(work, 0, *arguments)
     result = explore(work, 2, *arguments, "--operator=./settings.py needs-crd optional")
     expect(result.stderr, "no Cache got a reaction, and the operator failed to find Backup in example.org/v1")
+
+
+def test_a_reconciliation_that_fails_without_a_crd_is_no_result(work: Path) -> None:
+    [doubt] = json.loads(inject(work, 2, "fails-without-crd", {"type": "restart"}, "-ojson"))["doubts"]
+    expect(doubt["message"], "a reconciliation failed, and the operator failed to find Backup in example.org/v1")
 
 
 def test_the_history_of_a_long_sequence_ends_with_the_time(work: Path) -> None:

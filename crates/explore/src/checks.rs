@@ -1,6 +1,6 @@
 //! The settings that extend a scenario. By default, none of them is enabled.
 
-use crate::Limit;
+use crate::{Limit, Scenario};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -52,6 +52,11 @@ pub(crate) enum Strictness {
 }
 
 impl Checks {
+    /// Returns whether the steps are the samples of a project, which the user has not selected.
+    pub(crate) fn uses_samples(&self, scenario: &Scenario) -> bool {
+        self.project && scenario.steps.is_empty()
+    }
+
     /// Decides which oracles an exploration gets. `recorded` is the strictness of its replay file.
     pub(crate) fn strictness(&self, recorded: Option<Strictness>) -> Strictness {
         // Accepting a limit restores an earlier pass, and a seed alone has no effect.

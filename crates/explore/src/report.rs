@@ -1,9 +1,10 @@
 //! The result of an exploration.
 
-use crate::rig::{Line, Topic, last_lines};
-use crate::run::Recording;
+use crate::rig::{Line, Rejection, Topic, last_lines, service_account};
+use crate::run::{Recording, Runner};
 use crate::state::{Id, Symptom};
 use crate::{Error, Replay};
+use http::StatusCode;
 use regex::Regex;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -117,7 +118,7 @@ fn excerpt(run: &Recording, has_trigger: bool) -> Vec<String> {
 pub(crate) const PODS: &str = "pass --pending-pods if the operator talks to its Pods, which are simulated";
 
 /// Explains why an undisturbed run cannot serve as a reference.
-pub(crate) fn unusable(run: &Recording) -> Error {
+pub(crate) fn unusable(run: &Recording, runner: &Runner<'_>) -> Error {
     let mut reason = match run.symptoms.first() {
         None if !run.unresolved.is_empty() => "the operator changed nothing in any step".to_owned(),
         None => "the operator changed nothing in any step.\nCheck that it watches the namespace of the manifests, \
@@ -144,9 +145,15 @@ pub(crate) fn unusable(run: &Recording) -> Error {
     };
     reason.push('.');
     // The likely causes follow the first line, before the general advice.
-    let mut causes = String::from_iter(rejections(run).map(|requests| format!("\nThe server rejected {requests}.")));
+    let rejected = rejections(run);
+    let mut causes = String::from_iter(
+        list(&rejected).map(|requests| format!("\nThe server rejected {requests}{}.", remedies(&rejected, runner))),
+    );
     causes.extend(missing_crds(run).map(|cause| format!("\nAlso, {cause}.")));
     reason.insert_str(reason.find(".\n").map_or(reason.len(), |end| end + 1), &causes);
+    if runner.checks.uses_samples(runner.scenario) && run.symptoms.iter().all(Symptom::is_rejected_step) {
+        reason += "\nIf the samples are outdated or only placeholders, fix them, or pass your own manifests as steps.";
+    }
     let lines = without_stack_frames(last_lines(&run.log(), usize::MAX));
     let output = match lines[lines.len().saturating_sub(MAX_OUTPUT)..].join("\n  ") {
         lines if lines.is_empty() => "The operator printed nothing.".to_owned(),
@@ -155,16 +162,41 @@ pub(crate) fn unusable(run: &Recording) -> Error {
     Error::Undisturbed { reason, output }
 }
 
-/// Lists the requests of the operator that were invalid or forbidden, or that need a container.
-pub(crate) fn rejections(run: &Recording) -> Option<String> {
-    let requests: BTreeSet<_> = run.activities.iter().flat_map(|activity| &activity.rejected).cloned().collect();
-    requests.into_iter().reduce(|all, next| format!("{all}, {next}"))
+/// Returns the requests of the operator that were invalid or forbidden, or that need a container.
+pub(crate) fn rejections(run: &Recording) -> BTreeSet<Rejection> {
+    run.activities.iter().flat_map(|activity| &activity.rejected).cloned().collect()
+}
+
+/// Joins some requests with commas, if there are any.
+pub(crate) fn list(requests: &BTreeSet<Rejection>) -> Option<String> {
+    requests.iter().map(Rejection::to_string).reduce(|all, next| format!("{all}, {next}"))
+}
+
+/// Returns the flags and edits that may let some rejected requests succeed, each after a semicolon.
+pub(crate) fn remedies(requests: &BTreeSet<Rejection>, runner: &Runner<'_>) -> String {
+    let remedy = |request: &Rejection| {
+        if request.status == StatusCode::FORBIDDEN && service_account(runner.scenario).is_some() {
+            Some("add any missing permission to the operator's role, or pass --service-account none to grant all")
+        } else if request.needs_container() && !runner.checks.pending_pods {
+            Some(PODS)
+        } else {
+            request.lacks_parent().then_some("pass the missing Namespace or CRD with --setup")
+        }
+    };
+    let remedies: BTreeSet<&str> = requests.iter().filter_map(remedy).collect();
+    remedies.into_iter().flat_map(|remedy| ["; ", remedy]).collect()
 }
 
 /// Returns what has probably kept the operator from finishing its work.
 pub(crate) fn obstacle(run: &Recording) -> Option<String> {
-    let requests = run.unresolved.iter().cloned().reduce(|all, next| format!("{all}, {next}"));
-    requests.map(|requests| format!("the server rejected {requests}")).or_else(|| missing_crds(run))
+    list(&run.unresolved).map(|requests| format!("the server rejected {requests}")).or_else(|| missing_crds(run))
+}
+
+/// Returns whether a reconciliation of controller-runtime has failed for lack of a CRD.
+pub(crate) fn fails_without_crd(run: &Recording) -> bool {
+    let mut lines = last_lines(&run.log(), usize::MAX);
+    lines.retain(|line| line.contains("Reconciler error"));
+    unmatched_apis(&lines.join("\n")).is_some()
 }
 
 /// Describes the APIs that the operator has failed to find, with the remedy. Only its log shows them, because a Go

@@ -9,8 +9,8 @@ use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
 use crate::rig::{
-    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, StepError, Template, Topic, User,
-    Watches,
+    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, Rejection, StepError, Template, Topic,
+    User, Watches,
 };
 use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
@@ -91,9 +91,9 @@ pub(crate) struct Recording {
     pub secrets: Redactor,
     pub symptoms: Vec<Symptom>,
     /// The rejected requests of the operator that it never made up for.
-    pub unresolved: BTreeSet<String>,
+    pub unresolved: BTreeSet<Rejection>,
     /// The further requests that a strict exploration would count as unresolved.
-    pub tolerated: BTreeSet<String>,
+    pub tolerated: BTreeSet<Rejection>,
     /// The differences from the references that may be intended.
     pub hints: Vec<Symptom>,
 }

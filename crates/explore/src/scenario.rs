@@ -16,7 +16,7 @@ use std::time::Duration;
 pub struct Scenario {
     /// The shell command that runs the operator.
     pub operator: String,
-    /// The operator's ServiceAccount, as `NAMESPACE/NAME`. Without one, it has every permission.
+    /// The operator's ServiceAccount, as `NAMESPACE/NAME`. Without one, or with `none`, it has every permission.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service_account: Option<String>,
     /// The Kubernetes version, which the caller selects for the whole process.

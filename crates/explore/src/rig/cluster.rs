@@ -173,10 +173,16 @@ async fn new_server(
     Ok(Server::new(store, options).await?)
 }
 
+/// Returns the ServiceAccount whose roles limit the operator. The name `none` overrides that of a project.
+pub(crate) fn service_account(scenario: &Scenario) -> Option<&str> {
+    scenario.service_account.as_deref().filter(|account| *account != "none")
+}
+
 /// Returns the operator's user, UID and groups, as in a token file.
 fn identity(scenario: &Scenario) -> Result<String, Error> {
-    let Some(account) = &scenario.service_account else { return Ok(format!("operator,,{}", auth::MASTERS)) };
-    let (namespace, name) = account.split_once('/').ok_or(Error::Expected("NAMESPACE/NAME for --service-account"))?;
+    let Some(account) = service_account(scenario) else { return Ok(format!("operator,,{}", auth::MASTERS)) };
+    let (namespace, name) =
+        account.split_once('/').ok_or(Error::Expected("NAMESPACE/NAME or none for --service-account"))?;
     Ok(format!("system:serviceaccount:{namespace}:{name},,\"{}\"", auth::service_account_groups(namespace).join(",")))
 }
 

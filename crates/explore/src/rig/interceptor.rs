@@ -287,7 +287,7 @@ impl State {
         let object = format!("{}/{name}", info.namespace);
         let attempt = Attempt { verb: info.verb, resource: resource(info), object, body, status };
         if status.is_success() || !self.journal.is_namespace_deleted(&info.namespace) {
-            self.activity.rejected.extend(attempt.is_rejected().then(|| attempt.description()));
+            self.activity.rejected.extend(attempt.is_rejected().then(|| attempt.rejection()));
             self.rejections.note(&attempt);
         }
     }

@@ -1,5 +1,6 @@
 //! Follows the store of a run, and records the author of each change.
 
+use super::Rejection;
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
 use crate::state::{Change, Checkpoint, Id, Object, Rules, differing, is_lock, items, text};
@@ -123,9 +124,9 @@ pub(crate) struct Activity {
     /// The resources that it listed with `resourceVersion=0`, which permits a stale result.
     pub cached: BTreeSet<String>,
     /// Its requests that can never succeed here, with their status codes.
-    pub rejected: BTreeSet<String>,
+    pub rejected: BTreeSet<Rejection>,
     /// The rejected requests, of this step or an earlier one, that it had not made up for when the step ended.
-    pub unresolved: BTreeSet<String>,
+    pub unresolved: BTreeSet<Rejection>,
 }
 
 impl Activity {

@@ -6,6 +6,7 @@ use apiserver::request::Verb;
 use http::StatusCode;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::time::Duration;
 
 /// The idle time within which the operator's cache has received a change.
@@ -16,9 +17,31 @@ const IDENTITY: [&str; 6] =
 /// The subresources that connect to a container.
 const CONNECTIONS: [&str; 4] = ["exec", "attach", "portforward", "proxy"];
 
-/// Returns whether the descriptions of some requests include one that only a container can answer.
-pub(crate) fn needs_container(descriptions: &str) -> bool {
-    CONNECTIONS.iter().any(|subresource| descriptions.contains(&format!("/{subresource}`")))
+/// A failed request of the operator, without its object.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rejection {
+    pub verb: &'static str,
+    /// The plural, followed by the subresource if there is one.
+    pub resource: String,
+    pub status: StatusCode,
+}
+
+impl Rejection {
+    /// Returns whether only a container can respond to the request.
+    pub fn needs_container(&self) -> bool {
+        self.resource.split_once('/').is_some_and(|(_, subresource)| CONNECTIONS.contains(&subresource))
+    }
+
+    /// Returns whether the request creates an object whose namespace or CRD does not exist.
+    pub fn lacks_parent(&self) -> bool {
+        self.status == StatusCode::NOT_FOUND && self.verb == Verb::Create.name() && !self.resource.contains('/')
+    }
+}
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{} {}` ({})", self.verb, self.resource, self.status)
+    }
 }
 
 /// A request of the operator, with its result.
@@ -50,7 +73,7 @@ pub(crate) struct Rejections {
 
 /// The attempts of one request that have failed in the same way.
 struct Failure {
-    description: String,
+    rejection: Rejection,
     fields: BTreeSet<String>,
     /// Whether the server rejects the content. If the operator sends it again, no other write has made up for it.
     is_invalid: bool,
@@ -69,22 +92,18 @@ struct Failure {
 impl Attempt<'_> {
     /// Returns whether the request cannot succeed as it is.
     pub fn is_rejected(&self) -> bool {
-        let subresource = self.resource.split_once('/').map(|(_, subresource)| subresource);
-        match self.status.as_u16() {
-            _ if subresource.is_some_and(|name| CONNECTIONS.contains(&name)) => true,
-            400 | 403 | 405 | 413 | 415 | 422 | 500 => true,
-            // The namespace or the CRD does not exist.
-            404 => self.verb == Verb::Create && subresource.is_none(),
-            _ => false,
-        }
+        let rejection = self.rejection();
+        rejection.needs_container()
+            || rejection.lacks_parent()
+            || matches!(self.status.as_u16(), 400 | 403 | 405 | 413 | 415 | 422 | 500)
     }
 
     fn changes_missing_object(&self) -> bool {
         self.status == StatusCode::NOT_FOUND && matches!(self.verb, Verb::Update | Verb::Patch)
     }
 
-    pub fn description(&self) -> String {
-        format!("`{} {}` ({})", self.verb.name(), self.resource, self.status)
+    pub fn rejection(&self) -> Rejection {
+        Rejection { verb: self.verb.name(), resource: self.resource.clone(), status: self.status }
     }
 
     fn purpose(&self) -> Purpose {
@@ -145,22 +164,22 @@ impl Rejections {
         }
     }
 
-    /// Describes the requests whose purpose no later request has achieved.
-    pub fn unresolved(&self, strictness: Strictness) -> BTreeSet<String> {
+    /// Returns the requests whose purpose no later request has achieved.
+    pub fn unresolved(&self, strictness: Strictness) -> BTreeSet<Rejection> {
         let failures = self.failures.values().flatten().filter(|failure| failure.is_open || failure.is_persistent);
         let failures = failures.filter(|failure| strictness == Strictness::Strict || !failure.is_missing);
-        failures.map(|failure| failure.description.clone()).collect()
+        failures.map(|failure| failure.rejection.clone()).collect()
     }
 
     fn note_failure(&mut self, attempt: &Attempt<'_>) {
-        let description = attempt.description();
+        let rejection = attempt.rejection();
         let fields = attempt.fields();
         let failures = self.failures.entry(attempt.purpose()).or_default();
-        let index = failures.iter().position(|other| other.description == description && other.fields == fields);
+        let index = failures.iter().position(|other| other.rejection == rejection && other.fields == fields);
         let earlier = index.map(|index| failures.swap_remove(index));
         let first = earlier.as_ref().and_then(|failure| failure.streak).map_or(self.quiet, |(first, _)| first);
         failures.push(Failure {
-            description,
+            rejection,
             fields,
             is_invalid: matches!(attempt.verb, Verb::Update | Verb::Patch)
                 && matches!(attempt.status.as_u16(), 400 | 413 | 422 | 500),

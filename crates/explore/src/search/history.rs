@@ -4,7 +4,7 @@ use super::{REFERENCES, Search};
 use crate::evidence::{halted, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
-use crate::rig::{Line, Topic};
+use crate::rig::{Line, Rejection, Topic};
 use crate::run::{Guide, Recording};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Checkpoint, Losses, Symptom};
@@ -55,7 +55,7 @@ impl Fresh {
 pub(super) struct Failure {
     pub symptoms: Vec<Symptom>,
     /// The requests of the operator that never succeeded.
-    pub unresolved: BTreeSet<String>,
+    pub unresolved: BTreeSet<Rejection>,
 }
 
 pub(super) enum Comparison {

@@ -1,12 +1,12 @@
 //! Reports the limits that the undisturbed runs put on testing.
 
-use super::{Search, uses_samples};
+use super::Search;
 use crate::checks::Strictness;
 use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
 use crate::reference::{self, Reference};
-use crate::report::{PODS, missing_crds, obstacle, rejections};
-use crate::rig::{self, Activity};
+use crate::report::{self, PODS, fails_without_crd, missing_crds, obstacle, rejections, remedies};
+use crate::rig::{Activity, Rejection};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::verdict::missing_work;
@@ -36,7 +36,7 @@ impl Search<'_> {
         unresolved.retain(|request| runs.iter().all(|run| run.unresolved.contains(request)));
         let shared = runs[0].activities.iter().take(reference.sequence.first_new).next_back();
         if !self.note_rejections(&reference.sequence.actions, &unresolved, shared)
-            && let Some(requests) = rejections(&runs[0])
+            && let Some(requests) = report::list(&rejections(&runs[0]))
         {
             self.warn(format!("the server rejected {requests} without any fault"));
         }
@@ -64,7 +64,7 @@ impl Search<'_> {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
         if is_given && self.runner.rules.strictness == Strictness::Strict {
-            self.note_idle_controllers(&reference.sequence.actions, &runs[0]);
+            self.note_missing_crds(&reference.sequence.actions, &runs[0]);
         }
         if is_given && !has_findings {
             self.note_assumptions(&runs[0]);
@@ -75,7 +75,7 @@ impl Search<'_> {
         for id in never_ready {
             let remedy = obstacle(&runs[0]).unwrap_or_else(|| match self.checks.pending_pods {
                 true => "the operator created no workload, so it does not wait for a Pod".to_owned(),
-                false => format!("raise --settle, or {PODS}"),
+                false => format!("pass any object that it refers to with --setup, raise --settle, or {PODS}"),
             });
             let message = format!("{id} never became ready; {remedy}");
             // A derived sequence may lack the later step that makes the resource ready.
@@ -84,7 +84,7 @@ impl Search<'_> {
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
             if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {
                 self.warn(format!("the step `{action}` changed nothing"));
-            } else if activity.writes.is_empty() && is_given && uses_samples(self.scenario, self.checks) {
+            } else if activity.writes.is_empty() && is_given && self.checks.uses_samples(self.scenario) {
                 self.warn(format!("the operator did not react to the sample `{action}`"));
             }
         }
@@ -96,8 +96,8 @@ impl Search<'_> {
         }
     }
 
-    /// Records a doubt for each custom kind that gets no reaction while a CRD is missing, which stops a controller.
-    fn note_idle_controllers(&self, actions: &[Action], run: &Recording) {
+    /// Records a doubt if a missing CRD stops a controller, so that a kind gets no reaction or its reconciliation fails.
+    fn note_missing_crds(&self, actions: &[Action], run: &Recording) {
         let mut reactions = BTreeMap::<&str, bool>::new();
         for (action, activity) in actions.iter().zip(run.activities.iter().skip(1)) {
             for manifest in action.manifests.iter().filter(|manifest| manifest.id.builtin_kind().is_empty()) {
@@ -105,8 +105,10 @@ impl Search<'_> {
             }
         }
         let Some(cause) = missing_crds(run) else { return };
-        for (kind, _) in reactions.into_iter().filter(|(_, has_reaction)| !has_reaction) {
-            self.doubt(Some(Limit::MissingWork), format!("no {kind} got a reaction, and {cause}"));
+        let idle = reactions.into_iter().filter(|(_, has_reaction)| !has_reaction);
+        let failure = fails_without_crd(run).then(|| "a reconciliation failed".to_owned());
+        for effect in idle.map(|(kind, _)| format!("no {kind} got a reaction")).chain(failure) {
+            self.doubt(Some(Limit::MissingWork), format!("{effect}, and {cause}"));
         }
     }
 
@@ -168,17 +170,17 @@ impl Search<'_> {
     pub(super) fn note_rejections(
         &self,
         actions: &[Action],
-        unresolved: &BTreeSet<String>,
+        unresolved: &BTreeSet<Rejection>,
         shared: Option<&Activity>,
     ) -> bool {
         let new = unresolved.iter().filter(|request| shared.is_none_or(|step| !step.unresolved.contains(*request)));
-        let Some(requests) = new.cloned().reduce(|all, next| format!("{all}, {next}")) else { return false };
+        let new = new.cloned().collect();
+        let Some(requests) = report::list(&new) else { return false };
         let steps = shared.map(|_| format!(" in `{}`", Sequence::describe(actions))).unwrap_or_default();
-        let mut message =
-            format!("the server rejected {requests}{steps} without any fault, so what follows was not explored");
-        if !self.checks.pending_pods && rig::needs_container(&requests) {
-            message += &format!("; {PODS}");
-        }
+        let remedies = remedies(&new, &self.runner);
+        let message = format!(
+            "the server rejected {requests}{steps} without any fault, so what follows was not explored{remedies}"
+        );
         self.doubt(Some(Limit::Rejected), message);
         true
     }

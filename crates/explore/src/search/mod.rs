@@ -77,7 +77,7 @@ pub fn investigate(
     if checks.project {
         project::check()?;
     }
-    let (mut actions, unreadable) = if uses_samples(scenario, checks) {
+    let (mut actions, unreadable) = if checks.uses_samples(scenario) {
         project::samples()?
     } else {
         (scenario.steps.iter().cloned().map(Action::load).collect::<Result<_, _>>()?, Vec::new())
@@ -150,11 +150,6 @@ pub fn investigate(
         hinted: Mutex::default(),
     };
     search.run(Sequence::new(actions, 0))
-}
-
-/// Returns whether the steps are the samples of a project, which the user has not selected.
-fn uses_samples(scenario: &Scenario, checks: &Checks) -> bool {
-    checks.project && scenario.steps.is_empty()
 }
 
 /// Returns the doubt about a sample that cannot be used.
@@ -275,7 +270,7 @@ impl Search<'_> {
         let Some(run) = failures.pop() else {
             let is_idle = |run: &&Recording| run.activities.iter().skip(1).all(|it| it.writes.is_empty());
             return match runs.iter().find(is_idle).filter(|_| is_given) {
-                Some(run) => Err(unusable(run)),
+                Some(run) => Err(unusable(run, &self.runner)),
                 None => Ok(Some(Reference::new(sequence, runs))),
             };
         };
@@ -299,9 +294,9 @@ impl Search<'_> {
             self.outcome.lock().report.findings.push(Finding::new(replay, run));
         } else if is_given {
             // A run that fails has no checkpoint for its last step, and the first checkpoint is that of the start.
-            let is_optional = uses_samples(self.scenario, self.checks) && sequence.actions.len() > 1;
+            let is_optional = self.checks.uses_samples(self.scenario) && sequence.actions.len() > 1;
             let rejected = run.checkpoints.len().checked_sub(1).filter(|_| is_optional && symptom.is_rejected_step());
-            let Some(index) = rejected else { return Err(unusable(&run)) };
+            let Some(index) = rejected else { return Err(unusable(&run, &self.runner)) };
             self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
             sequence.actions.remove(index);
             return self.reference(sequence);
