@@ -57,6 +57,9 @@ def reconcile(database: Json) -> None:
         if data != old:
             send("DELETE", f"{CLAIMS}/{name}", tolerated=404)
         send("POST", CLAIMS, {"metadata": {"name": name}, "spec": CLAIM_SPEC}, tolerated=409)
+    if "fixed-size" in BUGS:
+        spec = CLAIM_SPEC | {"resources": {"requests": {"storage": f"{data['replicas']}Gi"}}}
+        send("POST", CLAIMS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
     if "kills-pods" in BUGS and uid not in reconciled:
         send("DELETE", PODS)
         template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}

@@ -223,6 +223,11 @@ def test_no_oracle_excuses_a_loss_of_data(work: Path) -> None:
         expect(output, "PersistentVolumeClaim default/db is deleted")
 
 
+def test_a_claim_must_grow_but_need_not_shrink(work: Path) -> None:
+    expect(check_history(work, 1, "fixed-size", "small.yaml", "large.yaml"), 'requests.storage: "1Gi" instead of "2Gi" without any fault')
+    expect(check_history(work, 0, "fixed-size", "large.yaml", "small.yaml"), "Hint", '"2Gi" instead of "1Gi"')
+
+
 def test_a_restart_must_not_stop_pods(work: Path) -> None:
     expect(inject(work, 1, "kills-pods", {"type": "restart"}), "Pod default/db-* is deleted")
 

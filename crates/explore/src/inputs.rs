@@ -4,6 +4,7 @@ use crate::edit::to_json;
 use crate::evidence::is_setback;
 use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within};
+use kinds::quantity::Quantity;
 use std::collections::BTreeMap;
 
 /// The kinds that operators keep on purpose, because they hold data or a record of past work.
@@ -98,34 +99,30 @@ pub(crate) struct Differences {
     pub wrong: Vec<Symptom>,
 }
 
-/// Sorts the differences from a new cluster.
+/// Sorts the differences between the state after some steps and that of a new cluster.
 ///
 /// A default that a webhook or the operator has stored in the user's `spec` may differ, but it excuses nothing else. If
 /// other fields are wrong, it follows them as their likely cause.
-pub(crate) fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differences {
+pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<Symptom>) -> Differences {
     let fresh = fresh(actions);
     let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
     let is_edit = !actions.last().is_some_and(|action| matches!(action.step, Step::Delete(_)));
-    // Once the user has deleted everything, a StatefulSet can recreate a deleted claim before it is gone itself.
-    let is_given_up = |difference: &Symptom| {
-        fresh.is_empty()
-            && matches!(difference, Symptom::Deleted { object } if object.builtin_kind() == "PersistentVolumeClaim")
-    };
+    let reports_problem = differences.iter().any(is_setback);
+    let may_be_intended = |difference: &Symptom| may_be_intended(difference, state, is_edit, reports_problem);
     // An operator may report that it cannot apply an edit to an immutable field.
     let keeps_immutable = differences.iter().any(|difference| {
         matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec") && !is_within(field, "spec.template.metadata"))
-            && may_be_intended(difference, is_edit)
+            && may_be_intended(difference)
     });
     for difference in differences {
         let is_in_spec = matches!(&difference, Symptom::Field { field, .. } if is_within(field, "spec"));
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference, is_edit) && (keeps_immutable || !is_setback(&difference))
+        } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference))
             || keeps_immutable && is_builtin_condition(&difference)
-            || is_given_up(&difference)
         {
             classified.tolerated.push(difference);
         } else {
@@ -153,8 +150,17 @@ fn is_builtin_condition(difference: &Symptom) -> bool {
     matches!(difference, Symptom::Field { object, field, .. } if !object.builtin_kind().is_empty() && is_within(field, "status.conditions"))
 }
 
-fn may_be_intended(difference: &Symptom, is_edit: bool) -> bool {
+/// Returns whether a correct operator can cause a difference. `reports_problem` is set if a custom resource is worse
+/// off than in a new cluster.
+fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, reports_problem: bool) -> bool {
     match difference {
+        // An operator has to expand a claim, or to report that it does not. No claim can shrink.
+        Symptom::Field { object, field, actual: Some(actual), expected: Some(expected) }
+            if field == "spec.resources.requests.storage" && state.can_expand(object) =>
+        {
+            let size = |text: &str| Quantity::parse(text.trim_matches('"')).ok();
+            reports_problem || size(actual) >= size(expected)
+        }
         // An edit may ask for new credentials.
         Symptom::Deleted { object } => is_edit && object.builtin_kind() == "Secret",
         // A deleted claim remains for as long as a Pod uses it.
@@ -218,6 +224,47 @@ mod tests {
         text.split_whitespace().map(action).collect()
     }
 
+    fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differences {
+        super::classify(actions, &Checkpoint::default(), differences)
+    }
+
+    #[test]
+    fn a_claim_must_grow_if_it_can_and_no_problem_is_reported() {
+        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
+        let fixed = "{apiVersion: v1, kind: StorageClass, metadata: {name: fixed}}";
+        let elastic = "{apiVersion: v1, kind: StorageClass, metadata: {name: elastic}, allowVolumeExpansion: true}";
+        let set = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, \
+            spec: {volumeClaimTemplates: [{metadata: {name: data}}]}}";
+        let difference = |object: &Id, field: &str, actual: &str, expected: &str| Symptom::Field {
+            object: object.clone(),
+            field: field.to_owned(),
+            actual: Some(format!("{actual:?}")),
+            expected: Some(format!("{expected:?}")),
+        };
+        let resource = &steps("a1")[0].manifests[0].id;
+        for (name, class, phase, size, status, wrong) in [
+            ("db-0", "elastic", "Bound", "900Mi", "Updated", 1),
+            ("db-0", "elastic", "Bound", "10Gi", "Updated", 0),
+            ("db-0", "elastic", "Bound", "900Mi", "Failed", 0),
+            ("db-0", "elastic", "Pending", "900Mi", "Updated", 0),
+            ("db-0", "fixed", "Bound", "900Mi", "Updated", 0),
+            ("data-db-0", "elastic", "Bound", "900Mi", "Updated", 0),
+        ] {
+            let claim = format!(
+                "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {name}}}, \
+                spec: {{storageClassName: {class}}}, status: {{phase: {phase}}}}}"
+            );
+            let objects = [&claim, fixed, elastic, set].map(|yaml| reduce(yaml).into()).into();
+            let state = Checkpoint { objects, ..Checkpoint::default() };
+            let differences = vec![
+                difference(&state.objects[0].id, "spec.resources.requests.storage", size, "2Gi"),
+                difference(resource, "status.phase", status, "Ready"),
+            ];
+            let found = super::classify(&steps("a1 a2"), &state, differences).wrong;
+            assert_eq!(found.len(), wrong, "{name} {class} {phase} {size} {status}");
+        }
+    }
+
     #[test]
     fn a_new_cluster_gets_only_the_last_version_of_each_object() {
         for (given, expected) in [
@@ -270,7 +317,6 @@ mod tests {
             ("a1 a2", vec![Symptom::Deleted { object: id("PersistentVolumeClaim") }], 1),
             ("a1 a2", vec![Symptom::Deleted { object: id("Secret") }], 0),
             ("a1 b1 -a1", vec![Symptom::Deleted { object: id("Secret") }], 1),
-            ("a1 -a1", vec![Symptom::Deleted { object: id("PersistentVolumeClaim") }], 0),
             ("a1 -a1", vec![Symptom::Deleted { object: id("Secret") }], 1),
             ("a1 -a1 a1", vec![count("Secret", 0, 1)], 1),
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),

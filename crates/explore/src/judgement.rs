@@ -82,19 +82,10 @@ impl Transition<'_> {
         judgement
     }
 
-    /// Returns whether a missing claim is a leftover in the references: it is deleted with the last custom resource,
-    /// and its StatefulSet creates it again before that is gone too.
+    /// Returns whether a claim is missing that the references delete too, and that they have only as a leftover.
     fn lacks_leftover(&self, difference: &Symptom) -> bool {
         let Symptom::Count { object, actual, expected } = difference else { return false };
-        let has_resource = |state: &Checkpoint| state.objects.iter().any(|other| other.id.builtin_kind().is_empty());
-        let mut sets = self.before.objects.iter().filter(|other| other.id.builtin_kind() == "StatefulSet");
-        let has_claim = |set: &Id| object.name.rsplit_once('-').is_some_and(|(name, _)| name.ends_with(&set.name));
-        actual < expected
-            && object.builtin_kind() == "PersistentVolumeClaim"
-            && sets.any(|set| has_claim(&set.id))
-            && has_resource(self.before)
-            && !has_resource(self.after)
-            && self.baseline.deletes(object, &self.steps)
+        actual < expected && self.losses().may_be_leftover(object) && self.baseline.deletes(object, &self.steps)
     }
 
     /// Returns whether a fault can give a correct operator a reason to stop the Pods of a workload.
@@ -146,7 +137,7 @@ mod tests {
         let object = |word: &str| {
             let (kind, field) = word.split_once(':')?;
             let (path, value) = field.split_once('=')?;
-            let version = if kind == "Db" { "a.io/v1" } else { "v1" };
+            let version = if matches!(kind, "Db" | "Cache") { "a.io/v1" } else { "v1" };
             let mut object = json!({"apiVersion": version, "kind": kind, "metadata": {"name": "a", "uid": kind}});
             *path.split('.').fold(&mut object, |parent, key| &mut parent[key]) = match kind {
                 "Secret" => BASE64_STANDARD.encode(value).into(),
@@ -242,16 +233,20 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_that_returns_after_the_last_resource_is_deleted_may_be_missing() {
-        let (of_set, other) = ("PersistentVolumeClaim:metadata.name=data-a-0", "PersistentVolumeClaim:metadata.name=b");
+    fn a_claim_that_returns_after_its_resource_is_deleted_may_be_missing() {
+        let set = "StatefulSet:spec.volumeClaimTemplates.0.metadata.name=data";
+        let (of_set, other) =
+            ("PersistentVolumeClaim:metadata.name=data-a-0", "PersistentVolumeClaim:metadata.name=a-data");
         for (claim, remaining, is_deleted, expected) in [
             (of_set, "", true, 0),
             (of_set, "", false, 1),
             (of_set, "Db:spec.v=1", true, 1),
+            (of_set, set, true, 1),
+            (of_set, "Cache:spec.v=1", true, 0),
             (other, "", true, 1),
             ("Secret:data.dump=1", "", true, 1),
         ] {
-            let mut reference = run(&format!("Db:spec.v=1 StatefulSet:spec.v=1 {claim} > {claim} {remaining}"), 1);
+            let mut reference = run(&format!("Db:spec.v=1 {set} {claim} > {claim} {remaining}"), 1);
             if is_deleted {
                 reference[1].deleted = run(claim, 1).remove(0).objects;
             }

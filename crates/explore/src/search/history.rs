@@ -165,14 +165,18 @@ impl<'a> History<'a> {
     pub fn compare(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Comparison, Error> {
         // A loss of data counts even if the manifests do not work in a new cluster.
         let losses = reference::losses_in(run, actions.len());
-        let mut lost = losses.map(|losses| [losses.recreated(), losses.replaced_claims()].concat()).unwrap_or_default();
+        let mut lost = Vec::from_iter(losses.iter().flat_map(|it| [it.recreated(), it.replaced_claims()].concat()));
         Symptom::sort(&mut lost);
-        let lost = inputs::classify(actions, lost);
+        let is_leftover =
+            |loss: &Symptom| losses.as_ref().zip(loss.object()).is_some_and(|(it, id)| it.may_be_leftover(id));
+        let (leftovers, lost): (Vec<_>, Vec<_>) = lost.into_iter().partition(is_leftover);
+        let state = &run.checkpoints[actions.len()];
+        let lost = inputs::classify(actions, state, lost);
         if !lost.wrong.is_empty() {
             return Ok(Comparison::Compared { wrong: lost.wrong, tolerated: lost.tolerated });
         }
         let fresh = self.sample(actions, samples)?;
-        let Some(mut differences) = fresh.differences(&run.checkpoints[actions.len()]) else {
+        let Some(mut differences) = fresh.differences(state) else {
             return Ok(Comparison::Impossible(fresh.failure.unwrap_or_default()));
         };
         let has_surplus = differences.iter().any(|difference| difference.surplus().is_some());
@@ -187,8 +191,8 @@ impl<'a> History<'a> {
             let is_halted = fresh.states.iter().all(|state| is_kept_by_halted_owner(difference, earlier, state));
             (is_halted && !has_new_problem) || removals.iter().any(|left| inputs::outlives_removal(difference, left))
         });
-        let Differences { wrong, mut tolerated } = inputs::classify(actions, differences);
-        tolerated.splice(..0, lost.tolerated.into_iter().chain(kept));
+        let Differences { wrong, mut tolerated } = inputs::classify(actions, state, differences);
+        tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
         if !wrong.is_empty() && (has_new_problem || fresh.states.iter().all(|state| self.is_stalled(state))) {
             return Ok(Comparison::Impossible(Failure::default()));
         }

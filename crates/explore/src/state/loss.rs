@@ -65,6 +65,15 @@ impl<'a> Losses<'a> {
         self.destroyed_claims().filter(is_replaced).map(|old| Symptom::Deleted { object: old.stable_id() }).collect()
     }
 
+    /// Returns whether a claim may come back after its deletion by chance: a custom resource is deleted together with
+    /// the claim's StatefulSet, which creates the claim again if it is the last to be deleted.
+    pub fn may_be_leftover(&self, claim: &Id) -> bool {
+        let is_gone = |id: &Id| self.after.objects.iter().all(|object| object.id != *id);
+        self.before.has_template_of(claim)
+            && !self.after.has_template_of(claim)
+            && self.before.objects.iter().any(|object| object.id.builtin_kind().is_empty() && is_gone(&object.id))
+    }
+
     pub fn destroyed_claims(&self) -> impl Iterator<Item = &'a Object> {
         self.destroyed().filter(|object| is_claim(object))
     }

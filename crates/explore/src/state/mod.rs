@@ -1,6 +1,7 @@
 //! Compares the states of clusters. The simulator's convergence oracle shares [`flatten`] and [`differing`].
 
 mod baseline;
+mod claims;
 mod copies;
 mod exact;
 mod generated;

@@ -1,0 +1,37 @@
+//! Decides what a StatefulSet and a StorageClass mean for a PersistentVolumeClaim.
+
+use super::{Checkpoint, Id, Object, text};
+
+impl Checkpoint {
+    /// Returns whether a StatefulSet creates a claim from one of its templates.
+    pub fn has_template_of(&self, claim: &Id) -> bool {
+        let Some((stem, ordinal)) = claim.name.rsplit_once('-') else { return false };
+        let has_template = |set: &Object| {
+            let paths = (0..).map(|index| format!(".spec.volumeClaimTemplates.{index}.metadata.name"));
+            let mut templates = paths.map_while(|path| set.fields.get(&path)).map(text);
+            templates.any(|template| {
+                let created = Id { name: format!("{template}-{}", set.id.name), ..claim.clone() };
+                Id { name: stem.to_owned(), ..claim.clone() }.stands_for(&created)
+            })
+        };
+        let mut sets = self.objects.iter().filter(|object| object.id.builtin_kind() == "StatefulSet");
+        claim.builtin_kind() == "PersistentVolumeClaim"
+            && ordinal.parse::<u32>().is_ok()
+            && sets.any(|set| set.id.namespace == claim.namespace && has_template(set))
+    }
+
+    /// Returns whether one update gives a claim the larger size that it has in a new cluster: it is bound, its class
+    /// allows expansion, and its size does not come from the immutable template of a StatefulSet.
+    pub fn can_expand(&self, claim: &Id) -> bool {
+        let allows_expansion = |name: &str| {
+            let mut classes = self.objects.iter().filter(|object| object.id.builtin_kind() == "StorageClass");
+            classes
+                .any(|class| class.id.name == name && class.fields.get(".allowVolumeExpansion") == Some(&true.into()))
+        };
+        self.objects.iter().filter(|object| claim.stands_for(&object.id)).any(|object| {
+            object.text_at(".status.phase") == "Bound"
+                && allows_expansion(object.text_at(".spec.storageClassName"))
+                && !self.has_template_of(&object.id)
+        })
+    }
+}
