@@ -150,6 +150,11 @@ def test_history_has_no_result_if_a_new_cluster_stays_unready_too(work: Path) ->
     expect(explore(work, 1, f"--replay={work}/replay", "--accept=never-ready").stdout, "db-peers is left behind")
 
 
+def test_another_state_is_a_warning_without_the_oracle_although_a_new_cluster_stays_unready(work: Path) -> None:
+    result = explore(work, 2, "--operator=./settings.py execs leaks", "--time=1ms", "small.yaml", "large.yaml", "small.yaml")
+    expect(result.stderr, "the same manifests lead to another state", "db-peers is left behind")
+
+
 def test_a_job_finishes_although_pods_are_pending(work: Path) -> None:
     pod = {"restartPolicy": "Never", "containers": [{"name": "init", "image": "init"}]}
     job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "init"}, "spec": {"template": {"spec": pod}}}
@@ -426,8 +431,11 @@ def test_a_reconciliation_that_fails_without_a_crd_is_no_result(work: Path) -> N
 
 
 def test_the_history_of_a_long_sequence_ends_with_the_time(work: Path) -> None:
-    result = explore(work, 2, "--operator=./settings.py", "--oracle=history", "--time=1ms", *["small.yaml", "large.yaml"] * 3)
-    expect(result.stderr, "the history from `small.yaml large.yaml small.yaml large.yaml small.yaml` on was not checked")
+    (work / "huge.yaml").write_text((HERE / "large.yaml").read_text().replace("replicas: 2", "replicas: 3"))
+    # The fifth step needs no further run, unlike the sixth.
+    steps = ["small.yaml", "large.yaml", "small.yaml", "large.yaml", "small.yaml", f"{work}/huge.yaml"]
+    result = explore(work, 2, "--operator=./settings.py", "--oracle=history", "--time=1ms", *steps)
+    expect(result.stderr, f"the history from `{' '.join(steps)}` on was not checked")
 
 
 def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:

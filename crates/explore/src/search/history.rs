@@ -12,6 +12,7 @@ use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ pub(super) struct History<'a> {
     pub search: &'a Search<'a>,
     /// The reference of the user's own steps.
     pub given: &'a Reference,
-    /// The time since the start of the search after which no edit is tried, and no finding is shrunk.
+    /// The time since the start of the search after which no long history is checked, no edit is tried, and no finding is shrunk.
     pub deadline: Duration,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
@@ -43,6 +44,11 @@ struct Fresh {
 }
 
 impl Fresh {
+    /// Returns whether further runs are needed to compare a state, or to know that this is impossible.
+    fn is_incomplete(&self) -> bool {
+        self.failure.is_none() && self.states.len() < SAMPLES
+    }
+
     /// Returns how a state differs from these clusters, if they can be compared.
     fn differences(&self, state: &Checkpoint) -> Option<Vec<Symptom>> {
         let is_usable = self.failure.is_none() && self.states.len() >= SAMPLES;
@@ -56,6 +62,8 @@ pub(super) struct Failure {
     pub symptoms: Vec<Symptom>,
     /// The requests of the operator that never succeeded.
     pub unresolved: BTreeSet<Rejection>,
+    /// The worst difference from a new cluster in which a resource is unready.
+    pub difference: Option<Symptom>,
 }
 
 pub(super) enum Comparison {
@@ -86,41 +94,61 @@ impl<'a> History<'a> {
         self.search.started.elapsed() >= self.deadline
     }
 
-    /// Checks each step of a reference, and returns the first with a finding.
+    /// Checks some references, and returns the first step with a finding in each.
+    pub fn check(&self, references: &[Reference]) -> Result<Vec<Option<usize>>, Error> {
+        let search = self.search;
+        if search.checks.oracles.contains(&Oracle::History) {
+            let mut prefixes: Vec<&[Action]> = references.iter().flat_map(checked_prefixes).collect();
+            prefixes.sort_by_key(|actions| actions.len());
+            let mut keys = BTreeSet::new();
+            prefixes.retain(|actions| keys.insert(inputs::key(&inputs::fresh(actions))));
+            search.in_parallel(&prefixes, |actions| {
+                // Each run takes long, so the time is checked before each one.
+                let mut counts = (1..=SAMPLES).take_while(|_| actions.len() <= EARLY_STEPS || !self.is_late());
+                counts.try_for_each(|samples| self.sample(actions, samples).map(drop))
+            })?;
+        }
+        search.in_parallel(references, |reference| self.check_steps(reference))
+    }
+
+    /// Compares each step of a reference with the new clusters that exist, and returns the first with a finding.
     ///
     /// Without the oracle, no run is added, and a difference between the existing ones is a warning.
-    pub fn check(&self, reference: &Reference) -> Result<Option<usize>, Error> {
+    fn check_steps(&self, reference: &Reference) -> Result<Option<usize>, Error> {
         let (search, runs) = (self.search, reference.runs.read());
         let is_enabled = search.checks.oracles.contains(&Oracle::History);
-        let Sequence { actions, first_new, .. } = &reference.sequence;
-        let last = reference.declarative_steps();
-        if let Some(command) = actions.get(last).filter(|_| is_enabled) {
+        if let Some(command) = reference.sequence.actions.get(reference.declarative_steps()).filter(|_| is_enabled) {
             search.warn(format!(
                 "the history oracle does not check the steps from `{command}` on, which changes objects"
             ));
         }
-        for step in (*first_new).max(1)..=last {
-            let (actions, action) = (&actions[..step], &actions[step - 1]);
-            if matches!(action.step, Step::Run(_)) || !inputs::has_history(actions) {
-                continue;
-            }
+        for actions in checked_prefixes(reference) {
             let steps = Sequence::describe(actions);
-            if is_enabled && search.is_late() && actions.len() > EARLY_STEPS {
-                search.doubt(
-                    Some(Limit::Incomplete),
-                    format!("the history from `{steps}` on was not checked; raise --time"),
-                );
+            if is_enabled && self.sample(actions, 0)?.is_incomplete() {
+                let message =
+                    format!("the history from `{steps}` on was not checked; raise --time, or pass fewer steps");
+                search.doubt(Some(Limit::Incomplete), message);
                 break;
             }
+            let warn = |symptom: &Symptom, remark: &str| {
+                search.warn(format!("the same manifests lead to another state after `{steps}`, {remark}: {symptom}"));
+            };
             match self.compare(actions, &runs[0], if is_enabled { SAMPLES } else { 0 })? {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
-                    Some(symptom) if !is_enabled => search.warn(format!(
-                        "the same manifests lead to another state after `{steps}`, which --oracle history reports: {symptom}"
-                    )),
-                    Some(symptom) if self.confirm(actions, symptom)? => return Ok(Some(step)),
+                    Some(symptom) if !is_enabled => warn(symptom, "which --oracle history reports"),
+                    Some(symptom) if self.confirm(actions, symptom)? => return Ok(Some(actions.len())),
                     None if !search.checks.oracles.is_empty() => self.hint(actions, &runs[0], &tolerated),
                     _ => {}
                 },
+                Comparison::Impossible(Failure { difference: Some(symptom), .. }) if is_enabled => search.doubt(
+                    Some(Limit::NeverReady),
+                    format!(
+                        "a new cluster stays unready, so this difference after `{steps}` proves nothing: {symptom}"
+                    ),
+                ),
+                Comparison::Impossible(Failure { difference: Some(symptom), .. }) => {
+                    warn(&symptom, "and a new cluster stays unready");
+                }
                 Comparison::Impossible(Failure { symptoms, .. }) if is_enabled => {
                     let cause = symptoms.first().map(|symptom| format!(": {symptom}")).unwrap_or_default();
                     let message = format!(
@@ -145,7 +173,8 @@ impl<'a> History<'a> {
                 fresh.states.extend(sample.checkpoints.pop());
                 fresh.secrets = sample.secrets;
             } else {
-                fresh.failure = Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved });
+                fresh.failure =
+                    Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved, difference: None });
             }
         }
         Ok(fresh.clone())
@@ -193,19 +222,17 @@ impl<'a> History<'a> {
         });
         let Differences { wrong, mut tolerated } = inputs::classify(actions, state, differences);
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
-        if !wrong.is_empty() && (has_new_problem || fresh.states.iter().all(|state| self.is_stalled(state))) {
-            return Ok(Comparison::Impossible(Failure::default()));
-        }
-        Ok(Comparison::Compared { wrong, tolerated })
-    }
-
-    /// Returns whether a resource is unready in a new cluster, unless the user expects that. Its operator may wait for
-    /// something, such as an answer from a Pod, before it applies any edit.
-    fn is_stalled(&self, state: &Checkpoint) -> bool {
-        let Search { checks, runner, .. } = self.search;
-        !checks.pending_pods
-            && !checks.accept.contains(&Limit::NeverReady)
-            && !never_ready(std::slice::from_ref(state), runner.rules.strictness).is_empty()
+        // The operator of an unready resource may wait for something, such as a Pod, before it applies any edit.
+        let is_stalled =
+            |state| !self.search.stalled(slice::from_ref(state), &self.given.runs.read_recursive()[0]).is_empty();
+        let is_accepted = self.search.checks.accept.contains(&Limit::NeverReady);
+        Ok(match wrong.first() {
+            Some(_) if has_new_problem => Comparison::Impossible(Failure::default()),
+            Some(worst) if !is_accepted && fresh.states.iter().all(is_stalled) => {
+                Comparison::Impossible(Failure { difference: Some(worst.clone()), ..Failure::default() })
+            }
+            _ => Comparison::Compared { wrong, tolerated },
+        })
     }
 
     /// Returns whether a state reports a problem that the first versions of the user's manifests do not cause. An
@@ -330,11 +357,19 @@ impl<'a> History<'a> {
     fn guide(&self, actions: &[Action]) -> Guide {
         let pairs = actions.iter().zip(&self.given.sequence.actions);
         let is_same = |own: &Action, given: &Action| {
-            own.step == given.step && inputs::key(std::slice::from_ref(own)) == inputs::key(std::slice::from_ref(given))
+            own.step == given.step && inputs::key(slice::from_ref(own)) == inputs::key(slice::from_ref(given))
         };
         let last_step = pairs.take_while(|(own, given)| is_same(own, given)).count();
         Guide { last_step, ..reference::guide(&self.given.runs.read(), None) }
     }
+}
+
+/// Returns the steps up to each one whose history a reference has to show.
+fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
+    let Sequence { actions, first_new, .. } = &reference.sequence;
+    let steps = (*first_new).max(1)..=reference.declarative_steps();
+    let steps = steps.filter(|step| !matches!(actions[step - 1].step, Step::Run(_)));
+    steps.map(|step| &actions[..step]).filter(|prefix| inputs::has_history(prefix))
 }
 
 /// Returns whether extra objects date from an earlier state in which their owner did not have the problem that it has

@@ -9,11 +9,22 @@ use crate::report::{self, PODS, fails_without_crd, missing_crds, obstacle, rejec
 use crate::rig::{Activity, Rejection};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
+use crate::state::{Checkpoint, Id};
 use crate::verdict::missing_work;
 use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Search<'_> {
+    /// Returns the custom resources that are unready in all of some states, although no pending Pod explains that.
+    pub(super) fn stalled<'a>(&self, states: &'a [Checkpoint], reference: &Recording) -> BTreeSet<&'a Id> {
+        // An operator that has requested no Pod cannot be waiting for one.
+        let mut writes = reference.activities.iter().skip(1).flat_map(|activity| &activity.writes);
+        if self.checks.pending_pods && writes.any(|write| write.id.is_workload() || write.id.builtin_kind() == "Pod") {
+            return BTreeSet::new();
+        }
+        evidence::never_ready(states, self.runner.rules.strictness)
+    }
+
     /// Records the doubts, the warnings and the masked fields of a reference.
     pub(super) fn note_limits(&self, reference: &Reference) {
         let runs = reference.runs.read();
@@ -43,14 +54,9 @@ impl Search<'_> {
         for request in &runs[0].tolerated {
             self.outcome.lock().hints.insert(format!("the operator keeps repeating {request} without any fault"));
         }
-        let mut never_ready = evidence::never_ready(&runs[0].checkpoints, self.runner.rules.strictness);
+        let never_ready = self.stalled(&runs[0].checkpoints, &runs[0]);
         if self.checks.pending_pods {
             self.warn("--pending-pods keeps Pods from starting, so the work that follows was not explored".to_owned());
-            // An operator that has asked for no Pod cannot be waiting for one.
-            let mut writes = runs[0].activities.iter().skip(1).flat_map(|activity| &activity.writes);
-            if writes.any(|write| write.id.is_workload() || write.id.builtin_kind() == "Pod") {
-                never_ready.clear();
-            }
         }
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         let has_findings = !self.outcome.lock().report.findings.is_empty();

@@ -221,7 +221,7 @@ impl Search<'_> {
             references.extend(self.reference(sequence)?);
         }
         let mut history = History::new(self, &references[0]);
-        let wrong_steps = self.in_parallel(references, |reference| history.check(reference))?;
+        let wrong_steps = history.check(references)?;
         history.deadline = self.half_time();
         let edited = if self.checks.edits > 0 { history.try_edits()? } else { Vec::new() };
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
