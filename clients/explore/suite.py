@@ -150,6 +150,15 @@ def test_history_has_no_result_if_a_new_cluster_stays_unready_too(work: Path) ->
     expect(explore(work, 1, f"--replay={work}/replay", "--accept=never-ready").stdout, "db-peers is left behind")
 
 
+def test_unfinished_work_of_an_unready_resource_is_a_finding_only_on_request(work: Path) -> None:
+    fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
+    [doubt] = json.loads(inject(work, 2, "execs once", fault, "--pending-pods", "-ojson"))["doubts"]
+    expect(doubt["message"], "may only be waiting", "ConfigMap default/db is missing")
+    expect(inject(work, 1, "execs once", fault, "--pending-pods", "--accept=never-ready"), "ConfigMap default/db is missing")
+    result = explore(work, 2, "--operator=./settings.py execs leaks", "--pending-pods", "--edits=1", "--time=40s", "small.yaml")
+    expect(result.stderr, "may only be waiting", "db-peers is left behind")
+
+
 def test_another_state_is_a_warning_without_the_oracle_although_a_new_cluster_stays_unready(work: Path) -> None:
     result = explore(work, 2, "--operator=./settings.py execs leaks", "--time=1ms", "small.yaml", "large.yaml", "small.yaml")
     expect(result.stderr, "the same manifests lead to another state", "db-peers is left behind")

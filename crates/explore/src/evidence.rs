@@ -43,6 +43,20 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
     reports.into_keys().collect()
 }
 
+/// Returns whether a later reconciliation could repair a difference, and may wait for a resource that is ready in none
+/// of the `expected` states. That excuses no object which belongs only to resources that report readiness.
+pub(crate) fn may_await_readiness(difference: &Symptom, actual: &Checkpoint, expected: &[Checkpoint]) -> bool {
+    let Some(object) = difference.object().filter(|_| !difference.is_grave()) else { return false };
+    let unready = never_ready(expected, Strictness::Strict);
+    let resources = expected.iter().flat_map(|state| &state.objects).filter(|it| it.id.builtin_kind().is_empty());
+    let ready = resources.filter(|it| readiness(&it.fields) == Some(true)).map(|it| &it.id).collect();
+    let belongs_to = |owners: &BTreeSet<&Id>| {
+        let dependents = expected.iter().chain([actual]).flat_map(|state| state.dependents(owners));
+        dependents.chain(owners.iter().copied()).any(|id| object.stands_for(id))
+    };
+    !unready.is_empty() && (belongs_to(&unready) || !belongs_to(&ready))
+}
+
 /// Returns the custom resources that count as ready without a proof, each with the field that was read.
 pub(crate) fn assumed_ready(states: &[Checkpoint]) -> BTreeMap<&Id, &str> {
     let mut assumed = BTreeMap::new();
@@ -192,6 +206,28 @@ mod tests {
             assert_eq!(names, expected, "{old} {new}");
         }
         assert!(halted(&Checkpoint::default(), &state("Failed")).is_empty());
+    }
+
+    #[test]
+    fn an_unready_resource_excuses_only_work_that_may_still_follow() {
+        let object = |kind: &str, name: &str, owner: &str, phase: &str| {
+            let version = if kind == "Db" { "a.io/v1" } else { "v1" };
+            let metadata = json!({"name": name, "ownerReferences": [{"kind": "Db", "name": owner}]});
+            let value = json!({"apiVersion": version, "kind": kind, "metadata": metadata, "status": {"phase": phase}});
+            Rules::default().reduce(value).unwrap()
+        };
+        let missing = |object| Symptom::Count { object, actual: 0, expected: 1 };
+        for (phase, owner, expected) in
+            [("Pending", "a", true), ("Pending", "", true), ("Pending", "b", false), ("Ready", "", false)]
+        {
+            let child = object("Secret", "child", owner, "");
+            let id = child.id.clone();
+            let objects = [object("Db", "a", "", phase), object("Db", "b", "", "Ready"), child].map(Into::into).into();
+            let states = [Checkpoint { objects, ..Checkpoint::default() }];
+            let is_excused = |difference| may_await_readiness(&difference, &Checkpoint::default(), &states);
+            assert_eq!(is_excused(missing(id.clone())), expected, "{phase} {owner}");
+            assert!(!is_excused(Symptom::Deleted { object: id }));
+        }
     }
 
     #[test]

@@ -168,7 +168,11 @@ impl History<'_> {
                     Some(_) => coverage = Coverage::Inconclusive,
                     None => self.hint(&actions[..step], run, &tolerated),
                 },
-                Comparison::Impossible(Failure { symptoms, unresolved, .. }) => {
+                Comparison::Unproved(symptom) => {
+                    self.search.note_unproved(&symptom, &format!("after `{}`", Sequence::describe(&actions[..step])));
+                    coverage = Coverage::Inconclusive;
+                }
+                Comparison::Impossible(Failure { symptoms, unresolved }) => {
                     match symptoms.first().filter(|it| !it.is_rejected_step()) {
                         Some(symptom) => {
                             let mut direct = actions[..edit_step - 1].to_vec();

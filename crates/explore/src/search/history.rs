@@ -62,8 +62,6 @@ pub(super) struct Failure {
     pub symptoms: Vec<Symptom>,
     /// The requests of the operator that never succeeded.
     pub unresolved: BTreeSet<Rejection>,
-    /// The worst difference from a new cluster in which a resource is unready.
-    pub difference: Option<Symptom>,
 }
 
 pub(super) enum Comparison {
@@ -71,6 +69,8 @@ pub(super) enum Comparison {
         wrong: Vec<Symptom>,
         tolerated: Vec<Symptom>,
     },
+    /// The worst of some differences that prove nothing, because a resource is unready in a new cluster too.
+    Unproved(Symptom),
     /// There is no new cluster to compare with.
     Impossible(Failure),
 }
@@ -140,15 +140,10 @@ impl<'a> History<'a> {
                     None if !search.checks.oracles.is_empty() => self.hint(actions, &runs[0], &tolerated),
                     _ => {}
                 },
-                Comparison::Impossible(Failure { difference: Some(symptom), .. }) if is_enabled => search.doubt(
-                    Some(Limit::NeverReady),
-                    format!(
-                        "a new cluster stays unready, so this difference after `{steps}` proves nothing: {symptom}"
-                    ),
-                ),
-                Comparison::Impossible(Failure { difference: Some(symptom), .. }) => {
-                    warn(&symptom, "and a new cluster stays unready");
+                Comparison::Unproved(symptom) if is_enabled => {
+                    search.note_unproved(&symptom, &format!("after `{steps}`"))
                 }
+                Comparison::Unproved(symptom) => warn(&symptom, "and a new cluster stays unready"),
                 Comparison::Impossible(Failure { symptoms, .. }) if is_enabled => {
                     let cause = symptoms.first().map(|symptom| format!(": {symptom}")).unwrap_or_default();
                     let message = format!(
@@ -173,8 +168,7 @@ impl<'a> History<'a> {
                 fresh.states.extend(sample.checkpoints.pop());
                 fresh.secrets = sample.secrets;
             } else {
-                fresh.failure =
-                    Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved, difference: None });
+                fresh.failure = Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved });
             }
         }
         Ok(fresh.clone())
@@ -222,15 +216,13 @@ impl<'a> History<'a> {
         });
         let Differences { wrong, mut tolerated } = inputs::classify(actions, state, differences);
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
-        // The operator of an unready resource may wait for something, such as a Pod, before it applies any edit.
-        let is_stalled =
-            |state| !self.search.stalled(slice::from_ref(state), &self.given.runs.read_recursive()[0]).is_empty();
-        let is_accepted = self.search.checks.accept.contains(&Limit::NeverReady);
-        Ok(match wrong.first() {
-            Some(_) if has_new_problem => Comparison::Impossible(Failure::default()),
-            Some(worst) if !is_accepted && fresh.states.iter().all(is_stalled) => {
-                Comparison::Impossible(Failure { difference: Some(worst.clone()), ..Failure::default() })
-            }
+        if !wrong.is_empty() && has_new_problem {
+            return Ok(Comparison::Impossible(Failure::default()));
+        }
+        let is_unproved = |difference: &Symptom| self.search.is_unproved(difference, state, &fresh.states);
+        let (unproved, wrong): (Vec<_>, Vec<_>) = wrong.into_iter().partition(is_unproved);
+        Ok(match unproved.into_iter().next() {
+            Some(difference) if wrong.is_empty() => Comparison::Unproved(difference),
             _ => Comparison::Compared { wrong, tolerated },
         })
     }

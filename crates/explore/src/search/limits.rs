@@ -9,20 +9,25 @@ use crate::report::{self, PODS, fails_without_crd, missing_crds, obstacle, rejec
 use crate::rig::{Activity, Rejection};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Checkpoint, Id};
+use crate::state::{Checkpoint, Symptom};
 use crate::verdict::missing_work;
 use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Search<'_> {
-    /// Returns the custom resources that are unready in all of some states, although no pending Pod explains that.
-    pub(super) fn stalled<'a>(&self, states: &'a [Checkpoint], reference: &Recording) -> BTreeSet<&'a Id> {
-        // An operator that has requested no Pod cannot be waiting for one.
-        let mut writes = reference.activities.iter().skip(1).flat_map(|activity| &activity.writes);
-        if self.checks.pending_pods && writes.any(|write| write.id.is_workload() || write.id.builtin_kind() == "Pod") {
-            return BTreeSet::new();
-        }
-        evidence::never_ready(states, self.runner.rules.strictness)
+    /// Returns whether a difference between `actual` and the `expected` states proves nothing, because a resource is
+    /// never ready in those. Its operator may wait for something, such as a Pod, before it does the remaining work.
+    pub(super) fn is_unproved(&self, difference: &Symptom, actual: &Checkpoint, expected: &[Checkpoint]) -> bool {
+        self.runner.rules.strictness == Strictness::Strict
+            && !self.checks.accept.contains(&Limit::NeverReady)
+            && evidence::may_await_readiness(difference, actual, expected)
+    }
+
+    /// Records the doubt about a difference that proves nothing.
+    pub(super) fn note_unproved(&self, difference: &Symptom, circumstance: &str) {
+        let message =
+            format!("the operator may only be waiting for an unready resource, but {difference} {circumstance}");
+        self.doubt(Some(Limit::NeverReady), message);
     }
 
     /// Records the doubts, the warnings and the masked fields of a reference.
@@ -54,9 +59,14 @@ impl Search<'_> {
         for request in &runs[0].tolerated {
             self.outcome.lock().hints.insert(format!("the operator keeps repeating {request} without any fault"));
         }
-        let never_ready = self.stalled(&runs[0].checkpoints, &runs[0]);
+        let mut never_ready = evidence::never_ready(&runs[0].checkpoints, self.runner.rules.strictness);
         if self.checks.pending_pods {
             self.warn("--pending-pods keeps Pods from starting, so the work that follows was not explored".to_owned());
+            // An operator that has requested no Pod cannot be waiting for one.
+            let mut writes = runs[0].activities.iter().skip(1).flat_map(|activity| &activity.writes);
+            if writes.any(|write| write.id.is_workload() || write.id.builtin_kind() == "Pod") {
+                never_ready.clear();
+            }
         }
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         let has_findings = !self.outcome.lock().report.findings.is_empty();

@@ -474,6 +474,14 @@ impl Search<'_> {
                 return Ok(true);
             }
         }
+        let is_unproved = |symptom: &Symptom| {
+            let expected = &reference.runs.read()[0].checkpoints;
+            run.checkpoints.last().is_some_and(|state| self.is_unproved(symptom, state, expected))
+        };
+        if run.symptoms.iter().all(is_unproved) {
+            self.note_unproved(&symptom, &format!("if {perturbation}"));
+            return Ok(true);
+        }
         if let Some(failure) = reference.failed_alternative(perturbation) {
             self.warn(format!(
                 "a finding may be false if `{}` comes early, because a run that skips or swaps the preceding step failed: {failure}",
