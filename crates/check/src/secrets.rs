@@ -133,17 +133,24 @@ impl Secrets {
         }
     }
 
-    /// Returns the positions of the known keys and directories in the path of an unknown field or of a source. Any
-    /// other quotation may be a value.
+    /// Returns the positions of the known keys in the path of an unknown field, and of the known directories in any path.
+    /// Any other quotation may be a value.
     fn known_steps(&self, message: &str) -> Vec<Range<usize>> {
         let mut found = Vec::new();
-        for (introduction, separators) in [("unknown field \"", &['.', '[', ']'][..]), ("the path \"", &['/'])] {
-            let Some((before, rest)) = message.split_once(introduction) else { continue };
-            let mut start = before.len() + introduction.len();
-            for step in rest.split('"').next().unwrap_or_default().split(separators) {
+        let mut add = |mut start: usize, path: &str, separators: &[char]| {
+            for step in path.split(separators) {
                 found.extend(self.path_steps.contains(step).then_some(start..start + step.len()));
                 start += step.len() + 1;
             }
+        };
+        let mut start = 0;
+        for word in message.split([' ', '"', '\'']) {
+            if message[..start].ends_with("unknown field \"") {
+                add(start, word, &['.', '[', ']']);
+            } else if message[..start].ends_with("the path \"") || word.contains('/') && !word.contains("://") {
+                add(start, word, &['/']);
+            }
+            start += word.len() + 1;
         }
         found
     }
@@ -479,6 +486,8 @@ mod tests {
             (r#"unknown field "spec.containers[0].livenesProbe""#, None),
             (r#"the path "./cluster/shop" does not exist"#, None),
             (r#"the path "./hunter2xyz/shop" does not exist"#, Some("hunter2xyz")),
+            (r#"failed: "read '/work/cluster/shop': is a directory""#, None),
+            (r#"Invalid value: "pg://db/cluster""#, Some("cluster")),
             (r#"unknown field "spec.hunter2xyz""#, Some("hunter2xyz")),
             (r#"unknown field "spec.swordfish""#, Some("swordfish")),
             (r#"Invalid value: "cluster""#, Some("cluster")),
