@@ -6,9 +6,9 @@ use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::{Origin, follow};
 use crate::input::path;
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Entry, Method, Opaque, Retained};
+use crate::inventory::{Entry, Method, Opaque, Retained, Tool};
 use crate::repository::calls;
-use crate::repository::fields::is_true;
+use crate::repository::fields::{is_true, nodes};
 use crate::settings::{FieldValidation, Settings};
 use crate::{field, references};
 use object::Value;
@@ -26,6 +26,7 @@ pub(crate) enum Doubt {
     UnknownApi,
     LiveObject,
     LiveValue,
+    Instruction,
     ClusterSelector,
     IncompleteBuild,
     UnknownField,
@@ -51,6 +52,9 @@ impl Doubt {
             Doubt::UnknownApi => "the chart renders it only for an API that the cluster is not known to have",
             Doubt::LiveObject => "it may be a patch of an object that the cluster has",
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
+            Doubt::Instruction => {
+                "the value is a sentence, which you may be meant to replace before you apply its Application"
+            }
             Doubt::ClusterSelector => "no cluster is known to match its ApplicationSet",
             Doubt::IncompleteBuild => "the build lacks a component, a patch or a transformer",
             Doubt::UnknownField => "its deployer has a field whose effect is unknown",
@@ -199,6 +203,17 @@ impl Facts<'_> {
             || Retained::of(deployer, &manifest.value).has_unknown
     }
 
+    /// Returns whether an error quotes a sentence from an Application that is applied by hand, and so can be edited first.
+    fn quotes_instruction(&self, error: &Diagnostic) -> bool {
+        const MIN_WORDS: usize = 4;
+        let top = self.entry.deployer.lineage().filter(|ancestor| ancestor.tool != Tool::User).last();
+        let settings = top.filter(|top| top.tool == Tool::Argo).and_then(|top| top.object.get("spec"));
+        let mut texts =
+            settings.into_iter().flat_map(|spec| nodes(spec, |_, _| false)).filter_map(|(_, node)| node.as_str());
+        let is_word = |word: &&str| word.starts_with(char::is_alphabetic);
+        texts.any(|text| text.split(' ').filter(is_word).count() >= MIN_WORDS && error.message.contains(text))
+    }
+
     /// Returns the missing part of the proof that the cluster rejects the object.
     fn doubt(&self, error: &Diagnostic) -> Option<Doubt> {
         let Entry { manifest, deployer, .. } = self.entry;
@@ -232,6 +247,7 @@ impl Facts<'_> {
             (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
             (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
+            (may_refute && self.quotes_instruction(error), Doubt::Instruction),
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];
         let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);
