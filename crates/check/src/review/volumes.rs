@@ -1,104 +1,104 @@
-//! Finds the workloads that leave their claims behind, as a renamed StatefulSet does.
+//! Finds the workloads that leave their data behind, as a renamed StatefulSet does.
 
 use super::{Action, Change, Review, is_accepted};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::pod_spec_path;
 use crate::inventory::{Entry, Site};
-use crate::repository::fields::{given, list, text};
+use crate::repository::fields::{entries, given, is_true, list, text};
 use object::Value;
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 
-/// The site, the namespace and the name of a claim. The first claim of a StatefulSet's template stands for all of them.
-type Claim<'a> = (&'a Site, &'a str, String);
+/// The types of volumes whose content ends with the Pod or comes from other objects. Any other type may hold data.
+const TRANSIENT_TYPES: [&str; 9] =
+    ["configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "gitRepo", "image", "projected", "secret"];
 
-/// The claims of one object.
+/// The directories that belong to a node's operating system.
+const SYSTEM_DIRECTORIES: [&str; 8] = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/var/log", "/var/run"];
+
+/// The namespace and the name of a claim. The first claim of a StatefulSet's template stands for all of them.
+type Claim<'a> = (&'a str, String);
+
+/// The lasting volumes of one object.
 #[derive(Default)]
-struct Claims<'a> {
+struct Volumes<'a> {
     /// The claims that it creates, each with its manifest or template.
     defined: Vec<(Claim<'a>, &'a Value)>,
-    /// The claims among its volumes.
-    mounted: Vec<Claim<'a>>,
-    /// Those of them that no container names. A webhook or an operator may add one that does.
-    unnamed: Vec<Claim<'a>>,
+    /// The claims among its volumes. A webhook or an operator may mount one that no container names.
+    claims: Vec<Claim<'a>>,
     mounts: Vec<Mount<'a>>,
 }
 
 /// A volume in a container that runs as long as its Pod.
 struct Mount<'a> {
-    path: &'a str,
-    /// It is `None` for any other type of volume.
-    claim: Option<Claim<'a>>,
+    volume: &'a str,
+    path: &'a Path,
+    content: Content<'a>,
     sub_path: &'a str,
 }
 
-/// Returns a warning for each workload with a claim that nothing mounts after the change, or that it swaps for an empty one,
-/// unless a claim with content takes its place. The losses among `changes` have their own warnings.
-pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Finding> {
-    let of_old = |old: &Entry<'a>| Claims::of(review, old, review.pairing.site(old.deployer));
-    let of_new = |(position, new): (usize, &Entry<'a>)| {
-        let mut claims = Claims::of(review, new, &new.deployer.site);
-        // A container can stop mounting a volume that stays in the Pod.
-        let before =
-            review.previous(position).map(|old| Claims::of(review, old, &new.deployer.site)).unwrap_or_default();
-        let was_named = |claim: &Claim| before.mounted.contains(claim) && !before.unnamed.contains(claim);
-        claims.mounted.retain(|claim| !claims.unnamed.contains(claim) || !was_named(claim));
-        claims
-    };
-    let current = Vec::from_iter(review.new.entries.iter().enumerate().map(of_new));
-    let mounted: HashSet<&Claim> = current.iter().flat_map(|claims| &claims.mounted).collect();
-    let listed =
-        |site: &'a Site, name: String| changes.iter().filter(move |it| it.object == name && it.cluster == site.name);
-    let mut existing = HashSet::new();
-    let mut reported = HashSet::new();
-    for old in review.old.entries {
-        let claims = of_old(old);
-        existing.extend(claims.mounted);
-        for (claim, _) in claims.defined {
-            let names = [old.manifest.qualified_name(), format!("Namespace/{}", old.manifest.value.namespace())];
-            let is_lost = names.into_iter().flat_map(|name| listed(claim.0, name)).any(|change| change.loses_data);
-            if is_lost || is_accepted(review.settings, old.manifest, claim.0) {
-                reported.insert(claim.clone());
-            }
-            existing.insert(claim);
-        }
-    }
-    let defined = current.iter().flat_map(|claims| &claims.defined);
-    let restored = defined.filter(|(claim, declaration)| has_content(declaration) && !existing.contains(claim));
-    let restored: HashSet<&Claim> = restored.map(|(claim, _)| claim).collect();
-    // The restored claims of the added workloads, by site. Each can replace one claim of a removed workload.
-    let mut spare: HashMap<&Site, usize> = HashMap::new();
+#[derive(Clone, PartialEq)]
+enum Content<'a> {
+    Claim(Claim<'a>),
+    /// The fields that locate a writable volume of another lasting type, such as `hostPath` or `nfs`.
+    Inline(Vec<(&'a str, &'a Value)>),
+    Other,
+}
 
-    let is_left = |claim: &&Claim| !mounted.contains(*claim) && !reported.contains(*claim);
+/// The claims of all objects, by site.
+#[derive(Default)]
+struct Usage<'a, 'v> {
+    /// The claims that a workload mounts after the change.
+    mounted: HashSet<(&'a Site, &'v Claim<'a>)>,
+    /// The claims that the previous revision creates or mounts.
+    existing: HashSet<(&'a Site, &'v Claim<'a>)>,
+    /// The new claims that start with content.
+    restored: HashSet<(&'a Site, &'v Claim<'a>)>,
+    /// The claims whose loss has its own warning, or is accepted.
+    reported: HashSet<(&'a Site, &'v Claim<'a>)>,
+}
+
+/// Returns a warning for each workload that no longer finds its data after the change, unless a claim with content takes
+/// its place. The losses among `changes` have their own warnings.
+pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Finding> {
+    let previous = Vec::from_iter(review.old.entries.iter().map(|old| Volumes::of(review, old)));
+    let mut current = Vec::from_iter(review.new.entries.iter().map(|new| Volumes::of(review, new)));
+    for (after, position) in current.iter_mut().zip(&review.pairing.previous) {
+        let Some(before) = position.map(|position| &previous[position]) else { continue };
+        // A container can stop mounting a volume that stays in the Pod.
+        after.claims.retain(|claim| has_mount(&after.mounts, claim) || !has_mount(&before.mounts, claim));
+    }
+    let usage = Usage::of(review, changes, &previous, &current);
+
     let mut findings = Vec::new();
-    for (position, (new, after)) in review.new.entries.iter().zip(&current).enumerate() {
+    // The number of restored claims in the added workloads of each site. Each can replace one claim of a removed workload.
+    let mut spare: HashMap<&Site, usize> = HashMap::new();
+    for ((new, after), position) in review.new.entries.iter().zip(&current).zip(&review.pairing.previous) {
         let site = &new.deployer.site;
-        let Some(old) = review.previous(position) else {
-            *spare.entry(site).or_default() += after.mounted.iter().filter(|claim| restored.contains(claim)).count();
+        let Some(position) = position else {
+            let restored = after.claims.iter().filter(|claim| usage.restored.contains(&(site, claim)));
+            *spare.entry(site).or_default() += restored.count();
             continue;
         };
-        let before = Claims::of(review, old, site);
-        let gained = after.mounted.iter().filter(|claim| !before.mounted.contains(claim));
-        let (filled, empty): (Vec<_>, Vec<_>) =
-            gained.partition(|claim| existing.contains(*claim) || restored.contains(claim));
-        // Another workload, such as a backup, may still mount the previous claim.
-        let is_swapped = |claim: &Claim| {
-            let is_replaced = !empty.is_empty() && !after.mounted.contains(claim);
-            (is_replaced || before.is_displaced_in(after, claim)) && !reported.contains(claim)
-        };
-        let left = before.mounted.iter().filter(|claim| is_left(claim) || is_swapped(claim)).nth(filled.len());
-        findings.extend(left.map(|claim| warning(review, new, claim, "it")));
+        let left = usage.left_by_update(site, &previous[*position], after);
+        findings.extend(left.map(|volume| warning(review, new, site, &volume, "it")));
     }
+
     let has_additions = changes.iter().any(|change| change.action == Action::Add);
-    // A Job has usually finished, so its removal changes no mount.
-    for old in review.pairing.removed(review.old).into_iter().filter(|old| old.manifest.kind() != "Job") {
-        // An orphan keeps its claims, which matters only if something replaces it.
-        let ends =
-            |change: &Change| change.action == Action::Delete || change.action == Action::Orphan && has_additions;
-        for claim in of_old(old).mounted.iter().filter(is_left) {
-            if let Some(count) = spare.get_mut(claim.0).filter(|count| **count > 0) {
+    // An orphan keeps its claims, which matters only if something replaces it.
+    let ends = |change: &Change| change.action == Action::Delete || change.action == Action::Orphan && has_additions;
+    let paired: HashSet<&usize> = review.pairing.previous.iter().flatten().collect();
+    for (position, (old, before)) in review.old.entries.iter().zip(&previous).enumerate() {
+        // A Job has usually finished, so its removal changes no mount.
+        if paired.contains(&position) || old.manifest.kind() == "Job" {
+            continue;
+        }
+        let site = review.pairing.site(old.deployer);
+        for claim in before.claims.iter().filter(|claim| usage.is_unused(site, claim)) {
+            if let Some(count) = spare.get_mut(site).filter(|count| **count > 0) {
                 *count -= 1;
-            } else if listed(claim.0, old.manifest.qualified_name()).any(ends) {
-                findings.push(warning(review, old, claim, "any replacement"));
+            } else if changes_of(changes, site, old.manifest.qualified_name()).any(ends) {
+                findings.push(warning(review, old, site, &format!("claim {}", claim.1), "any replacement"));
                 break;
             }
         }
@@ -106,65 +106,156 @@ pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Find
     findings
 }
 
-fn warning(review: &Review, workload: &Entry, (site, _, claim): &Claim, subject: &str) -> Finding {
-    let message = format!("its data is left behind in the claim {claim}, so {subject} starts with empty volumes");
+fn changes_of<'c>(changes: &'c [Change], site: &'c Site, name: String) -> impl Iterator<Item = &'c Change> {
+    changes.iter().filter(move |change| change.object == name && change.cluster == site.name)
+}
+
+fn warning(review: &Review, workload: &Entry, site: &Site, volume: &str, subject: &str) -> Finding {
+    let message = format!("its data is left behind in the {volume}, so {subject} starts with empty volumes");
     let severity =
         if is_accepted(review.settings, workload.manifest, site) { Severity::Note } else { Severity::Warning };
     workload.manifest.finding(Diagnostic::new(severity, "", message))
 }
 
-impl<'a> Claims<'a> {
-    fn of(review: &Review<'a>, entry: &Entry<'a>, site: &'a Site) -> Self {
-        let mut claims = Claims::default();
+impl<'a, 'v> Usage<'a, 'v> {
+    fn of(review: &Review<'a>, changes: &[Change], previous: &'v [Volumes<'a>], current: &'v [Volumes<'a>]) -> Self {
+        let mut usage = Usage::default();
+        for (old, before) in review.old.entries.iter().zip(previous) {
+            let site = review.pairing.site(old.deployer);
+            usage.existing.extend(before.claims.iter().map(|claim| (site, claim)));
+            for (claim, _) in &before.defined {
+                let names = [old.manifest.qualified_name(), format!("Namespace/{}", old.manifest.value.namespace())];
+                let mut listed = names.into_iter().flat_map(|name| changes_of(changes, site, name));
+                if listed.any(|change| change.loses_data) || is_accepted(review.settings, old.manifest, site) {
+                    usage.reported.insert((site, claim));
+                }
+                usage.existing.insert((site, claim));
+            }
+        }
+        for (new, after) in review.new.entries.iter().zip(current) {
+            let site = &new.deployer.site;
+            usage.mounted.extend(after.claims.iter().map(|claim| (site, claim)));
+            let filled = after.defined.iter().filter(|(_, declaration)| has_content(declaration));
+            usage.restored.extend(filled.map(|(claim, _)| (site, claim)).filter(|key| !usage.existing.contains(key)));
+        }
+        usage
+    }
+
+    fn is_unused(&self, site: &Site, claim: &Claim) -> bool {
+        !self.mounted.contains(&(site, claim)) && !self.reported.contains(&(site, claim))
+    }
+
+    /// Describes a volume whose data a workload has before an update, but not after it.
+    fn left_by_update(&self, site: &Site, before: &Volumes, after: &Volumes) -> Option<String> {
+        let gained = after.claims.iter().filter(|claim| !before.claims.contains(claim));
+        let (filled, empty): (Vec<&Claim>, Vec<&Claim>) =
+            gained.partition(|claim| self.existing.contains(&(site, claim)) || self.restored.contains(&(site, claim)));
+        let lost = Vec::from_iter(before.mounts.iter().filter(|old| !old.is_among(&after.mounts)));
+        let added = Vec::from_iter(after.mounts.iter().filter(|new| !new.is_among(&before.mounts)));
+        // Another workload, such as a backup, may still mount the previous claim.
+        let is_swapped = |claim: &Claim| {
+            let is_replaced = !empty.is_empty() && !after.claims.contains(claim);
+            let is_displaced = lost.iter().any(|old| old.is_of(claim) && added.iter().any(|new| new.displaces(old)));
+            (is_replaced || is_displaced) && !self.reported.contains(&(site, claim))
+        };
+        let claims = before.claims.iter().filter(|claim| self.is_unused(site, claim) || is_swapped(claim));
+        let inline = lost.iter().filter(|old| matches!(old.content, Content::Inline(_)));
+        let claims = claims.map(|(_, name)| format!("claim {name}"));
+        claims.chain(inline.map(|old| format!("previous volume {}", old.volume))).nth(filled.len())
+    }
+}
+
+impl Mount<'_> {
+    fn is_of(&self, claim: &Claim) -> bool {
+        matches!(&self.content, Content::Claim(own) if own == claim)
+    }
+
+    fn is_among(&self, others: &[Mount]) -> bool {
+        others
+            .iter()
+            .any(|other| (other.path, &other.content, other.sub_path) == (self.path, &self.content, self.sub_path))
+    }
+
+    /// Returns whether it has the directory of a previous mount at another path, or other content at its path. Another
+    /// claim is judged by its own content.
+    fn displaces(&self, old: &Mount) -> bool {
+        match self.content {
+            _ if self.content == old.content => self.path == old.path || self.sub_path == old.sub_path,
+            Content::Claim(_) => false,
+            Content::Inline(_) | Content::Other => self.path == old.path,
+        }
+    }
+}
+
+fn has_mount(mounts: &[Mount], claim: &Claim) -> bool {
+    mounts.iter().any(|mount| mount.is_of(claim))
+}
+
+impl<'a> Volumes<'a> {
+    fn of(review: &Review<'a>, entry: &Entry<'a>) -> Self {
+        let mut found = Volumes::default();
         if entry.deployer.is_unreached() {
-            return claims;
+            return found;
         }
         let object = &entry.manifest.value;
-        let claim = |name: &str| (site, review.identity(entry)[2], name.to_owned());
+        let claim = |name: &str| (review.identity(entry)[2], name.to_owned());
         if entry.manifest.kind() == "PersistentVolumeClaim" {
-            claims.defined.push((claim(object.name()), object));
+            found.defined.push((claim(object.name()), object));
         }
-        let Some(pod) = pod_spec_path(object).and_then(|path| object.at(path)) else { return claims };
-        let mut volumes = Vec::new();
+        let Some(pod) = pod_spec_path(object).and_then(|path| object.at(path)) else { return found };
+        let mut contents = Vec::new();
         for template in list(object, &["spec", "volumeClaimTemplates"]) {
             let ordinal = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
             let first = claim(&format!("{}-{}-{ordinal}", template.name(), object.name()));
-            volumes.push((template.name(), first.clone()));
-            claims.defined.push((first, template));
+            contents.push((template.name(), Content::Claim(first.clone())));
+            found.defined.push((first, template));
         }
         for volume in list(pod, &["volumes"]) {
             let name = given(volume, &["persistentVolumeClaim", "claimName"]);
-            volumes.extend(name.map(|name| (text(volume, &["name"]), claim(name))));
+            let content = name.map_or_else(|| inline_content(volume), |name| Content::Claim(claim(name)));
+            contents.push((text(volume, &["name"]), content));
         }
         let sidecars = list(pod, &["initContainers"]).iter().filter(|init| text(init, &["restartPolicy"]) == "Always");
-        let containers = list(pod, &["containers"]).iter().chain(sidecars);
-        let mounts =
-            containers.flat_map(|container| ["volumeMounts", "volumeDevices"].map(|key| list(container, &[key])));
-        let mut named = HashSet::new();
-        for mount in mounts.flatten() {
-            let name = text(mount, &["name"]);
-            named.insert(name);
-            claims.mounts.push(Mount {
-                path: given(mount, &["mountPath"]).unwrap_or(text(mount, &["devicePath"])),
-                claim: volumes.iter().find(|(volume, _)| *volume == name).map(|(_, claim)| claim.clone()),
-                sub_path: given(mount, &["subPath"]).unwrap_or(text(mount, &["subPathExpr"])),
-            });
+        for container in list(pod, &["containers"]).iter().chain(sidecars) {
+            for mount in list(container, &["volumeMounts"]).iter().chain(list(container, &["volumeDevices"])) {
+                let volume = text(mount, &["name"]);
+                let content = match contents.iter().find(|(name, _)| *name == volume) {
+                    Some((_, Content::Inline(_))) if is_true(mount, &["readOnly"]) => Content::Other,
+                    Some((_, content)) => content.clone(),
+                    None => Content::Other,
+                };
+                let path = Path::new(given(mount, &["mountPath"]).unwrap_or(text(mount, &["devicePath"])));
+                let sub_path = given(mount, &["subPath"]).unwrap_or(text(mount, &["subPathExpr"]));
+                found.mounts.push(Mount { volume, path, content, sub_path });
+            }
         }
-        for (volume, claim) in volumes {
-            claims.unnamed.extend((!named.contains(volume)).then(|| claim.clone()));
-            claims.mounted.push(claim);
+        for (_, content) in contents {
+            if let Content::Claim(claim) = content {
+                found.claims.push(claim);
+            }
         }
-        claims
+        found
     }
+}
 
-    /// Returns whether a directory of a claim is no longer mounted, and its path has another directory or no claim instead.
-    fn is_displaced_in(&self, after: &Claims, claim: &Claim) -> bool {
-        self.mounts.iter().filter(|old| old.claim.as_ref() == Some(claim)).any(|old| {
-            let is_kept = |new: &Mount| new.claim == old.claim && new.sub_path == old.sub_path;
-            let takes_path = |new: &Mount| new.path == old.path && (new.claim.is_none() || new.claim == old.claim);
-            !after.mounts.iter().any(is_kept) && after.mounts.iter().any(takes_path)
-        })
+/// Returns the content of a volume that names no claim.
+fn inline_content(volume: &Value) -> Content<'_> {
+    let host_path = Path::new(text(volume, &["hostPath", "path"]));
+    let is_of_system = SYSTEM_DIRECTORIES.iter().any(|directory| host_path.starts_with(directory));
+    match entries(volume, &[]).find(|(key, source)| source.as_object().is_some() && !TRANSIENT_TYPES.contains(key)) {
+        Some((_, source)) if !is_of_system && !is_true(source, &["readOnly"]) => {
+            let mut fields =
+                Vec::from_iter(entries(source, &[]).filter(|(key, _)| !["readOnly", "type"].contains(key)));
+            fields.sort_by_key(|(key, _)| *key);
+            Content::Inline(fields)
+        }
+        _ => Content::Other,
     }
+}
+
+/// Returns whether a field of a workload selects the data that a container sees. The path has no indexes.
+pub(super) fn selects_data(field: &str) -> bool {
+    [".claimName", ".hostPath.path", ".nfs.path", ".subPath"].iter().any(|ending| field.ends_with(ending))
 }
 
 /// Returns whether a claim selects an existing volume, or copies its content from somewhere.

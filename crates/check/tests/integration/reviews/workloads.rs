@@ -193,7 +193,8 @@ fn other_content_at_the_path_of_a_claim_leaves_its_data_behind() {
         ("persistentVolumeClaim: {claimName: data}", "emptyDir: {}", true),
         ("mountPath: /v", "mountPath: /v, subPath: db", true),
         ("mountPath: /v", "mountPath: /v}, {name: v, mountPath: /w, subPath: db", false),
-        ("mountPath: /v", "mountPath: /w", false),
+        ("mountPath: /v", "mountPath: /w", true),
+        ("mountPath: /v", "mountPath: /v/", false),
     ] {
         let new = format!("{others}{}", job.replace(from, to));
         expect(&edit(APPLICATION, &format!("{others}{job}"), &new), LEFT, is_left);
@@ -208,4 +209,23 @@ fn a_sidecar_mounts_a_claim_like_any_container() {
     expect(&edit(APPLICATION, &job, &sidecar), LEFT, false);
     expect(&edit(APPLICATION, &job, &init), LEFT, true);
     expect(&edit(APPLICATION, &sidecar, &sidecar.replace("volumeMounts: [{name: v, mountPath: /v}],", "")), LEFT, true);
+}
+
+#[test]
+fn any_lasting_volume_can_be_left_behind() {
+    for (old, new, is_left) in [
+        ("hostPath: {path: /srv/db}", "emptyDir: {}", true),
+        ("hostPath: {path: /srv/db}", "hostPath: {path: /srv/other}", true),
+        ("hostPath: {path: /srv/db}", "persistentVolumeClaim: {claimName: data}", true),
+        ("nfs: {server: a, path: /db}", "nfs: {server: b, path: /db}", true),
+        ("nfs: {server: a, path: /db}", "nfs: {path: /db, server: a}", false),
+        ("nfs: {server: a, path: /db, readOnly: true}", "emptyDir: {}", false),
+        ("hostPath: {path: /srv/db}", "hostPath: {path: /srv/db, type: Directory}", false),
+        ("hostPath: {path: /dev/dri}", "emptyDir: {}", false),
+        ("configMap: {name: a}", "emptyDir: {}", false),
+    ] {
+        let job = mounting_job("migrate", "data");
+        let [old, new] = [old, new].map(|volume| job.replace("persistentVolumeClaim: {claimName: data}", volume));
+        expect(&edit(APPLICATION, &old, &new), LEFT, is_left);
+    }
 }
