@@ -348,6 +348,16 @@ pub(crate) fn may_equal(text: &str, wanted: &str) -> bool {
     known_prefix(text).map_or(text == wanted, |prefix| wanted.starts_with(prefix))
 }
 
+/// Returns whether a field, or a map that would contain it, has an unknown value.
+pub(crate) fn is_unknown_at(object: &Value, path: &[&str]) -> bool {
+    (1..=path.len()).filter_map(|length| object.str_at(&path[..length])).any(|text| known_prefix(text).is_some())
+}
+
+/// Returns whether a field has the value `wanted`, or may have it once the unknown values are set.
+pub(crate) fn may_be(object: &Value, path: &[&str], wanted: &str) -> bool {
+    object.str_at(path).map_or_else(|| is_unknown_at(object, path), |text| may_equal(text, wanted))
+}
+
 fn placeholders(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices(OPENING).filter_map(|(at, _)| text.get(at..at + LENGTH)).filter(|part| is_placeholder(part))
 }

@@ -5,7 +5,7 @@ use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
 use crate::proof::Doubt;
 use crate::repository::fields::{is_true, list, text};
-use crate::unknown::{known_prefix, may_equal};
+use crate::unknown::{is_unknown_at, may_equal};
 use object::Value;
 use object::selector::Labels;
 use std::collections::BTreeSet;
@@ -110,9 +110,9 @@ pub(crate) fn has_flux_option(object: &Value, name: &str, value: &str) -> bool {
     flux_option(object, name).eq_ignore_ascii_case(value)
 }
 
-/// Returns whether an object is marked so that Flux recreates it after a rejected update, or may be marked so.
-pub(crate) fn may_be_forced_by_flux(object: &Value) -> bool {
-    may_equal(&flux_option(object, "force").to_ascii_lowercase(), "enabled")
+/// Like [`has_flux_option`], but an unknown value counts too. Use it for each option that enables a deletion.
+pub(crate) fn may_have_flux_option(object: &Value, name: &str, value: &str) -> bool {
+    may_equal(&flux_option(object, name).to_ascii_lowercase(), value)
 }
 
 fn flux_option<'a>(object: &'a Value, name: &str) -> &'a str {
@@ -211,8 +211,7 @@ impl Deployer {
 
     /// Returns whether a setting, or a map that would contain it, has a value that only the cluster knows.
     pub(super) fn is_unknown(&self, path: &[&str]) -> bool {
-        let mut texts = (1..=path.len()).filter_map(|length| self.object.str_at(&path[..length]));
-        self.may_lack_values || self.unknown_patch.is_some() || texts.any(|text| known_prefix(text).is_some())
+        self.may_lack_values || self.unknown_patch.is_some() || is_unknown_at(&self.object, path)
     }
 
     /// Returns whether a setting is true or unknown. Use it for each setting that enables a deletion.

@@ -2,6 +2,7 @@
 
 use super::{Deployer, Tool};
 use crate::input::is_crd;
+use crate::unknown::known_prefix;
 use object::Value;
 
 /// When a hook runs, and when its object is deleted.
@@ -48,7 +49,7 @@ impl Deployer {
         self.hook(object).is_some_and(|hook| hook.has_unknown_phase)
     }
 
-    /// Reads the events and the deletion policy of an object that is a hook.
+    /// Reads the events and the deletion policy of an object that is a hook. An unknown annotation may list anything.
     pub(super) fn hook(&self, hook: &Value) -> Option<Hook> {
         if !self.runs_as_hook(hook) {
             return None;
@@ -56,8 +57,9 @@ impl Deployer {
         // Helm ignores the case of a value, whereas Argo CD ignores a value that is not spelt exactly.
         let is_argo = self.tool == Tool::Argo;
         let has = |key: &str, wanted: &str| {
-            let mut values = hook.annotation(key).unwrap_or_default().split(',').map(str::trim);
-            values.any(|value| value == wanted || !is_argo && value.eq_ignore_ascii_case(wanted))
+            let values = hook.annotation(key).unwrap_or_default();
+            let is_wanted = |value: &str| value == wanted || !is_argo && value.eq_ignore_ascii_case(wanted);
+            known_prefix(values).is_some() || values.split(',').map(str::trim).any(is_wanted)
         };
         let has_event = |events: &[&str]| events.iter().any(|event| has("helm.sh/hook", event));
         let has_phase = |phases: &[&str]| is_argo && phases.iter().any(|phase| has("argocd.argoproj.io/hook", phase));

@@ -14,7 +14,7 @@ mod retained;
 pub(crate) mod servers;
 
 pub(crate) use deployer::{
-    Deployer, Extent, Site, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_be_forced_by_flux,
+    Deployer, Extent, Site, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_have_flux_option,
 };
 pub(crate) use interim::{Interim, Removed};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};

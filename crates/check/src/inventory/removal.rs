@@ -31,7 +31,7 @@ impl Deployer {
         // Only recent versions of Argo CD also read the sync options from the Application.
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
-            (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.skips_updates(object) => false,
+            (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.may_skip_updates(object) => false,
             (Tool::Flux, Removal::Prune) => self.may_be_set(FLUX_PRUNE),
             (Tool::Flux | Tool::Helm, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
             (Tool::Flux, Removal::Cascade) => match text(&self.object, &["spec", "deletionPolicy"]) {

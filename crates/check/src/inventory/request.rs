@@ -1,9 +1,12 @@
 //! The request that a deployer sends for an object.
 
-use super::{Deployer, Retained, Tool, has_argo_option, has_flux_option, may_be_forced_by_flux};
+use super::{Deployer, Retained, Tool, has_argo_option, has_flux_option, may_have_flux_option};
 use crate::input::{Manifest, is_crd, type_of};
 use crate::repository::fields::{is_true, list, text};
 use object::Value;
+
+/// The options with which Flux leaves an existing object as it is.
+const FLUX_SKIPS: [(&str, &str); 3] = [("ssa", "ignore"), ("ssa", "ifnotpresent"), ("reconcile", "disabled")];
 
 /// How an object is sent to the server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -72,9 +75,9 @@ impl Deployer {
         }
     }
 
-    /// Returns whether Flux never updates an object, so that the cluster may lack the annotations that it has in Git.
-    pub fn skips_updates(&self, object: &Value) -> bool {
-        self.tool == Tool::Flux && (self.ignores(object) || has_flux_option(object, "ssa", "IfNotPresent"))
+    /// Returns whether Flux may never update an object, so that the cluster may lack the annotations that it has in Git.
+    pub fn may_skip_updates(&self, object: &Value) -> bool {
+        self.tool == Tool::Flux && FLUX_SKIPS.iter().any(|(name, value)| may_have_flux_option(object, name, value))
     }
 
     /// Returns whether a sync leaves out the objects that have not changed.
@@ -116,8 +119,10 @@ impl Deployer {
             Tool::User | Tool::ArgoSet | Tool::Helm => Method::Create,
         };
         let update = match self.tool {
-            Tool::Flux if self.skips_updates(object) => Update::Skip,
-            Tool::Flux if self.may_be_set(&["spec", "force"]) || may_be_forced_by_flux(object) => Update::Force,
+            Tool::Flux if FLUX_SKIPS.iter().any(|(name, value)| has_flux_option(object, name, value)) => Update::Skip,
+            Tool::Flux if self.may_be_set(&["spec", "force"]) || may_have_flux_option(object, "force", "enabled") => {
+                Update::Force
+            }
             // Argo CD replaces a CRD or a Namespace with an ordinary update, because of the objects in it.
             Tool::Argo if method == Method::Replace && (is_crd(object) || type_of(object).2 == "Namespace") => {
                 Update::Patch

@@ -225,8 +225,8 @@ impl<'a> Comparison<'a, '_> {
                         "its ApplicationSet does not update every setting, so pruning may be enabled in the cluster";
                     (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
                 }
-                Fate::Deleted(_) if deployer.skips_updates(&manifest.value) => {
-                    let risk = "Flux never updates it, so the cluster may lack any protection that it has in Git";
+                Fate::Deleted(_) if deployer.may_skip_updates(&manifest.value) => {
+                    let risk = "Flux may never update it, so the cluster may lack any protection that it has in Git";
                     (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
                 }
                 Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
@@ -310,10 +310,10 @@ impl<'a> Comparison<'a, '_> {
                 let finding = manifest.finding(Diagnostic::new(severity, "", message));
                 self.effects.warn(&site.name, manifest.qualified_name(), finding);
             }
-            Some(Loss::Unknown) if !deployer.is_unused() => {
-                self.report_uncompared(uncompared::of_controller(entry, site))
-            }
-            Some(Loss::Unknown) | None => {}
+            Some(_) if deployer.is_unused() => {}
+            Some(Loss::Unknown) => self.report_uncompared(uncompared::of_controller(entry, site)),
+            Some(Loss::Unproven(field)) => self.report_uncompared(uncompared::of_field(entry, site, &field)),
+            None => {}
         }
         if !deployer.is_unreached() || loses_data {
             self.effects.changes.push(Change {

@@ -1,33 +1,22 @@
 //! Decides whether deleting or updating an object destroys data.
 
-use super::{Renderings, Review, diff};
+use super::harmless::{self, STORAGE_KEYS};
+use super::{Renderings, Review, volumes};
 use crate::input::{is_namespaced, qualified_name, type_of};
 use crate::inventory::Entry;
 use crate::platform;
-use crate::repository::fields::{entries, given, list, nodes, text};
+use crate::repository::fields::{entries, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
-use crate::unknown::may_equal;
+use crate::unknown::{contains_placeholder, may_be};
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
-use kinds::quantity::Quantity;
 use object::Value;
 
-/// The keys with which custom resources configure volumes.
-const STORAGE_KEYS: [&str; 7] = [
-    "persistence",
-    "storage",
-    "storageClass",
-    "storageClassName",
-    "volume",
-    "volumeClaimTemplate",
-    "volumeClaimTemplates",
-];
-
-/// The endings of the keys with which custom resources set their number of members.
-const COUNT_KEYS: [&str; 8] = ["count", "instances", "members", "nodes", "replicas", "servers", "shards", "size"];
+const RECLAIM_POLICY: [&str; 2] = ["spec", "persistentVolumeReclaimPolicy"];
+const RETENTION_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
 
 /// The groups, or single kinds of a group, that only configure something or can be derived again, unless they request
-/// storage. The deletion of any other custom resource has an unknown effect. No field tells the two apart.
+/// storage. Deleting or editing any other custom resource has an unknown effect. No field tells the two apart.
 const STATELESS: &[&str] = &[
     "argoproj.io/AnalysisTemplate",
     "argoproj.io/AppProject",
@@ -45,12 +34,17 @@ const STATELESS: &[&str] = &[
     "core.oam.dev",
     "gateway.envoyproxy.io",
     "gateway.networking.k8s.io",
+    "grafana.integreatly.org/GrafanaDashboard",
+    "grafana.integreatly.org/GrafanaDatasource",
     "image.toolkit.fluxcd.io",
     "keda.sh",
     "metallb.io",
     "monitoring.coreos.com",
     "networking.istio.io",
+    "nfd.k8s-sigs.io/NodeFeatureRule",
     "notification.toolkit.fluxcd.io",
+    "operator.victoriametrics.com/VMRule",
+    "operator.victoriametrics.com/VMServiceScrape",
     "route.openshift.io",
     "secrets-store.csi.x-k8s.io",
     "security.istio.io",
@@ -66,6 +60,8 @@ pub(super) enum Loss {
     Data(String),
     /// A controller creates objects from it, and those are unknown.
     Unknown,
+    /// An operator may hold data for it, and the edit of this field is not known to be harmless.
+    Unproven(String),
 }
 
 /// Returns the loss from deleting an object. `cause` says why it is deleted.
@@ -108,32 +104,17 @@ pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, sett
 
 /// Returns the loss from the other edits of an object.
 pub(super) fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
-    let deletes_content =
-        |volume: &Value| !["", "Retain"].contains(&text(volume, &["spec", "persistentVolumeReclaimPolicy"]));
-    if type_of(new).2 == "PersistentVolume" && deletes_content(new) && !deletes_content(old) {
+    let [before, after] = [old, new].map(|volume| text(volume, &RECLAIM_POLICY));
+    if before != after && !["", "Retain"].contains(&after) && !["Delete", "Recycle"].contains(&before) {
         return Some(Loss::Data("its new reclaim policy deletes its content as soon as it has no claim".to_owned()));
     }
-    let is_edited = old.get("spec") != new.get("spec");
-    let pushed = remote_secrets(new);
-    let drops_secret = !pushed.is_empty() && remote_secrets(old).iter().any(|secret| !pushed.contains(secret));
-    let discards_data = drops_secret || may_own_data(old) && requests_removal(old, new) || alters_storage(old, new);
-    (is_edited && may_create_data(old) || discards_data || redirects_deployers(old, new)).then_some(Loss::Unknown)
-}
-
-/// Returns whether an update makes a controller delete something that it has created for an object.
-fn requests_removal(old: &Value, new: &Value) -> bool {
-    // External Secrets deletes the Secret of the previous name, and a generator never repeats its values.
-    if matches!(type_of(old), ("external-secrets.io", _, "ExternalSecret")) {
-        let [before, after] =
-            [old, new].map(|object| given(object, &["spec", "target", "name"]).unwrap_or(object.name()));
-        return before != after;
+    // External Secrets calls a generator again when the spec, a label or an annotation changes.
+    let is_regenerated = has_generator(old) && old != new;
+    if old.get("spec") != new.get("spec") && may_create_data(old) || is_regenerated || redirects_deployers(old, new) {
+        return Some(Loss::Unknown);
     }
-    // CloudNativePG drops a database or a schema with `ensure: absent`.
-    let is_removal = |difference: &diff::Difference| {
-        difference.field.ends_with(".ensure")
-            && difference.new.and_then(Value::as_str).is_some_and(|state| may_equal(state, "absent"))
-    };
-    diff::differences("", old, new).iter().any(is_removal)
+    let may_hold_data = has_operator_data(old) || has_operator_data(new);
+    may_hold_data.then(|| harmless::unproven_field(old, new)).flatten().map(Loss::Unproven)
 }
 
 /// Returns the loss between two renderings of an Application. `explain` turns the names of the lost objects into a sentence.
@@ -142,53 +123,10 @@ fn of_rendered(before: &[Value], after: &[Value], explain: impl FnOnce(&str) -> 
     if !names.is_empty() {
         return Some(Loss::Data(explain(&names.join(", "))));
     }
-    let is_unknown = |old: &Value| match after.iter().find(|new| qualified_name(new) == qualified_name(old)) {
-        Some(new) => alters_storage(old, new),
-        None => may_own_data(old),
-    };
-    before.iter().any(is_unknown).then_some(Loss::Unknown)
-}
-
-/// Returns whether an update changes or removes a setting for the volumes of a custom resource, other than by raising a
-/// size, or removes members that may have those volumes.
-fn alters_storage(old: &Value, new: &Value) -> bool {
-    let Some(spec) = old.get("spec").filter(|_| has_unknown_controller(old)) else { return false };
-    let may_lose_claims = requests_storage(spec) && scaling_policy(new) != "Retain";
-    let amount = |value: Option<&Value>| Quantity::parse(value?.as_str()?).ok();
-    let new_spec = new.get("spec").unwrap_or(&Value::Null);
-    if may_lose_claims && loses_member(spec, new_spec) {
-        return true;
-    }
-    diff::differences("", spec, new_spec).iter().any(|difference| {
-        let is_raised =
-            amount(difference.old).zip(amount(difference.new)).is_some_and(|(before, after)| before <= after);
-        let is_of_storage = difference.field.split(['.', '[']).any(|key| STORAGE_KEYS.contains(&key));
-        // Most operators default to one member.
-        let [before, after] = [difference.old, difference.new].map(|side| side.map_or(Some(1), Value::as_int));
-        let is_lowered = before.zip(after).is_some_and(|(before, after)| after < before);
-        let is_count = COUNT_KEYS.iter().any(|key| difference.field.to_lowercase().ends_with(key));
-        is_of_storage && difference.old.is_some() && !is_raised || may_lose_claims && is_count && is_lowered
+    before.iter().find_map(|old| match after.iter().find(|new| qualified_name(new) == qualified_name(old)) {
+        Some(new) => of_spec(old, new),
+        None => may_own_data(old).then_some(Loss::Unknown),
     })
-}
-
-/// Returns whether a named item of a list is removed or renamed, at any depth. An operator may name claims after it.
-fn loses_member(old: &Value, new: &Value) -> bool {
-    let items = list(new, &[]);
-    let is_lost = |(index, item): (usize, &Value)| match member_name(item) {
-        Some(name) => {
-            let successor = items.iter().find(|other| member_name(other) == Some(name));
-            successor.is_none_or(|successor| loses_member(item, successor))
-        }
-        None => loses_member(item, items.get(index).unwrap_or(&Value::Null)),
-    };
-    list(old, &[]).iter().enumerate().any(is_lost)
-        || entries(old, &[]).any(|(key, field)| loses_member(field, new.get(key).unwrap_or(&Value::Null)))
-}
-
-/// Returns the name of a list's item, unless the item only assigns a value, as an environment variable does.
-fn member_name(item: &Value) -> Option<&str> {
-    let is_setting = item.get("value").or(item.get("valueFrom")).is_some();
-    given(item, &["name"]).or(given(item, &["metadata", "name"])).filter(|_| !is_setting)
 }
 
 /// Returns the data that the objects of an Application have before an update but not after it.
@@ -215,8 +153,9 @@ pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_force
         "metadata.name" | "metadata.namespace" => is_parent || is_data || may_own_data(object),
         _ if !field.starts_with("spec.") => false,
         _ if is_parent || is_data && is_forced => true,
-        "spec.replicas" | "spec.ordinals.start" => has_claims_per_replica(object) && may_delete_when_scaled(object),
-        _ => false,
+        "spec.replicas" | "spec.ordinals.start" if has_claims(&key(object), object) => may_delete_when_scaled(object),
+        _ if has_operator_data(object) => !harmless::allows_any_value(field),
+        _ => field == RECLAIM_POLICY.join(".") || volumes::selects_data(field),
     }
 }
 
@@ -236,28 +175,27 @@ pub(super) fn may_create_data(object: &Value) -> bool {
 }
 
 /// Returns whether deleting an object may delete data that a controller has created, such as a database or a password.
-fn may_own_data(object: &Value) -> bool {
+pub(super) fn may_own_data(object: &Value) -> bool {
     match type_of(object) {
         ("", _, "Secret") => is_filled_by_controller(object),
-        ("external-secrets.io", ..) => {
-            nodes(object, |_, _| false).any(|(key, _)| key == "generatorRef") || !remote_secrets(object).is_empty()
-        }
+        ("external-secrets.io", ..) => has_generator(object) || deletes_remote_secrets(object),
         _ => may_create_data(object) || has_unknown_controller(object) && !is_stateless(object),
     }
 }
 
-/// Returns the stores and the keys of a PushSecret, if its controller deletes a secret there once it is no longer named.
-fn remote_secrets(object: &Value) -> Vec<&Value> {
-    let spec = match type_of(object) {
-        ("external-secrets.io", _, "PushSecret") => object.get("spec"),
-        ("external-secrets.io", _, "ClusterPushSecret") => object.at(&["spec", "pushSecretSpec"]),
-        _ => None,
-    };
-    let Some(spec) = spec.filter(|spec| !["", "None"].contains(&text(spec, &["deletionPolicy"]))) else {
-        return Vec::new();
-    };
-    let keys = list(spec, &["data"]).iter().filter_map(|item| item.at(&["match", "remoteRef"]));
-    list(spec, &["secretStoreRefs"]).iter().chain(keys).collect()
+/// Returns whether an object is a custom resource whose operator may hold data for it.
+fn has_operator_data(object: &Value) -> bool {
+    has_unknown_controller(object) && may_own_data(object) || has_operator_storage(object)
+}
+
+fn has_generator(object: &Value) -> bool {
+    type_of(object).0 == "external-secrets.io" && nodes(object, |_, _| false).any(|(key, _)| key == "generatorRef")
+}
+
+/// Returns whether an object is a PushSecret that deletes the secrets of its provider once it no longer names them.
+fn deletes_remote_secrets(object: &Value) -> bool {
+    let paths: [&[&str]; 2] = [&["spec", "deletionPolicy"], &["spec", "pushSecretSpec", "deletionPolicy"]];
+    paths.iter().any(|path| may_be(object, path, "Delete"))
 }
 
 /// Returns whether an object is a custom resource whose objects are neither built nor rendered here.
@@ -273,10 +211,6 @@ fn is_stateless(object: &Value) -> bool {
 /// Returns whether an operator creates volumes for a custom resource.
 fn has_operator_storage(object: &Value) -> bool {
     has_unknown_controller(object) && object.get("spec").is_some_and(requests_storage)
-}
-
-fn has_claims_per_replica(object: &Value) -> bool {
-    has_claims(&key(object), object) || has_operator_storage(object)
 }
 
 /// Returns whether the spec of a custom resource names a chart or a repository, or contains the manifest of some data.
@@ -297,12 +231,11 @@ fn placement(application: &Value) -> Vec<&Value> {
     parts.filter(|part| ["topology", "env-binding", "deploy", "step-group"].contains(&text(part, &["type"]))).collect()
 }
 
-/// Returns whether an update gives Flux's operator another source or path for the whole cluster, changes how Argo CD
-/// builds or tracks objects, or edits a policy or a workflow that KubeVela Applications share.
+/// Returns whether an update changes how Argo CD builds or tracks objects, or edits a policy or a workflow that KubeVela
+/// Applications share.
 fn redirects_deployers(old: &Value, new: &Value) -> bool {
     let differs = |path: &[&str]| old.at(path) != new.at(path);
     match type_of(old) {
-        (_, _, "FluxInstance") => ["name", "url", "ref", "path"].iter().any(|key| differs(&["spec", "sync", key])),
         ("", _, "ConfigMap") if ["argocd-cm", "argocd-cmd-params-cm"].contains(&old.name()) => {
             let sections = ["application", "helm.", "installationID", "jsonnet.", "kustomize.", "resource."];
             let mut keys = entries(old, &["data"]).chain(entries(new, &["data"])).map(|(key, _)| key);
@@ -313,9 +246,11 @@ fn redirects_deployers(old: &Value, new: &Value) -> bool {
     }
 }
 
-/// Returns whether an object is data for the manager's deletion guard.
+/// Returns whether an object is data for the manager's deletion guard, or may be so once its unknown values are set.
 pub(crate) fn is_data(object: &Value) -> bool {
-    Rules::default().is_data(&key(object), object)
+    let key = key(object);
+    Rules::default().is_data(&key, object)
+        || has_claims(&key, object) && may_be(object, &["spec", RETENTION_POLICY, "whenDeleted"], "Delete")
 }
 
 fn key(object: &Value) -> ObjectKey {
@@ -358,14 +293,15 @@ pub(super) fn of_scaling<'a>(
     new: &Value,
     autoscalers: impl FnOnce() -> [Option<&'a Value>; 2],
 ) -> Option<Loss> {
-    if !may_delete_when_scaled(new) || !has_claims_per_replica(old) {
+    if !may_delete_when_scaled(new) || !has_claims(&key(old), old) && !has_operator_storage(old) {
         return None;
     }
     let [before, after] = [old, new].map(|object| {
         let start = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
         start..start.saturating_add(count(object, "replicas").unwrap_or(1))
     });
-    let [old_range, new_range] = autoscalers().map(|autoscaler| autoscaler.map(replica_range));
+    let autoscalers = autoscalers();
+    let [old_range, new_range] = autoscalers.map(|autoscaler| autoscaler.map(replica_range));
     let (old_min, old_max) = old_range.unwrap_or_else(|| {
         let replicas = count(old, "replicas").unwrap_or(1);
         (replicas, replicas)
@@ -378,7 +314,11 @@ pub(super) fn of_scaling<'a>(
         Some((min, max)) if min < old_min || max < old_max || min < old_max && !may_delete_when_scaled(old) => {
             "its autoscaler can scale it down"
         }
-        _ => return None,
+        _ => {
+            let specs = autoscalers.map(|autoscaler| autoscaler?.get("spec"));
+            let has_unknown_range = specs.into_iter().flatten().any(contains_placeholder);
+            return (has_unknown_range && specs[0] != specs[1]).then_some(Loss::Unknown);
+        }
     };
     Some(Loss::Data(format!("{cause}, which deletes Pods, together with their claims")))
 }
@@ -409,9 +349,5 @@ fn count(object: &Value, key: &str) -> Option<i64> {
 }
 
 fn may_delete_when_scaled(object: &Value) -> bool {
-    may_equal(scaling_policy(object), "Delete")
-}
-
-fn scaling_policy(object: &Value) -> &str {
-    text(object, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"])
+    may_be(object, &["spec", RETENTION_POLICY, "whenScaled"], "Delete")
 }

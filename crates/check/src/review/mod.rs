@@ -7,6 +7,7 @@ mod edits;
 mod fate;
 mod generators;
 mod handover;
+mod harmless;
 pub(crate) mod loss;
 mod obstacles;
 mod project;

@@ -120,6 +120,14 @@ pub(super) fn of_controller<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a>
     about_object(entry, site, affecting("the objects that a controller creates from it", true))
 }
 
+/// Returns the result for a custom resource with an edit that is not known to be harmless.
+pub(super) fn of_field<'a>(entry: &Entry, site: &'a Site, field: &str) -> Uncompared<'a> {
+    let field = entry.manifest.unknowns.restore(field);
+    let reason =
+        format!("the change to {field} may affect the objects that a controller creates from it, and their data");
+    about_object(entry, site, (Severity::Warning, reason))
+}
+
 /// Returns why a previous deployer may delete objects that are not listed. The first rule that applies decides.
 fn of_previous<'a>(
     review: &Review<'a>,

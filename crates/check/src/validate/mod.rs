@@ -235,7 +235,8 @@ impl<'a> Check<'a> {
             && (old == new && !(reviews && pairing.is_synced(entry.deployer)) || entry.deployer.skips_unchanged())
             && before.manifest.value == entry.manifest.value;
         // Flux also reads this option from the live object.
-        let was_forced = entry.deployer.tool == Tool::Flux && inventory::may_be_forced_by_flux(&before.manifest.value);
+        let was_forced = entry.deployer.tool == Tool::Flux
+            && inventory::may_have_flux_option(&before.manifest.value, "force", "enabled");
         let update =
             if reviews && was_forced && request.update == Update::Patch { Update::Force } else { request.update };
         Request { method: if is_known { Method::Create } else { new }, update }

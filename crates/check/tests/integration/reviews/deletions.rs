@@ -223,7 +223,8 @@ fn the_deletion_of_an_unknown_custom_resource_is_not_compared() {
         let object = format!("{{apiVersion: {group}/v1, kind: Thing, metadata: {{name: a}}, spec: {{region: a}}}}");
         let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &object)];
         assert_eq!(severities(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "not compared"), expected, "{group}");
-        expect(&review(&files, &[("apps/a.yaml", &object.replace("region: a", "region: b"))]), "not compared", false);
+        let moved = review(&files, &[("apps/a.yaml", &object.replace("region: a", "region: b"))]);
+        assert_eq!(severities(&moved, "the change to spec.region may affect"), expected, "{group}");
     }
 }
 
@@ -372,12 +373,11 @@ fn removing_a_member_of_a_custom_resource_with_storage_is_not_compared() {
         (", {name: events}", "", true),
         ("east", "west", true),
         ("root", "boot", true),
-        ("{name: main", "{name: first}, {name: main", false),
         ("MODE", "SPEED", false),
     ] {
         expect(&review(&[("a.yaml", old)], &[("a.yaml", &old.replace(from, to))]), "not compared", is_unknown);
     }
-    let stateless = old.replace("storage", "memory");
+    let stateless = old.replace("storage", "memory").replace("x.example", "cilium.io");
     expect(&review(&[("a.yaml", &stateless)], &[("a.yaml", &stateless.replace("main", "b"))]), "not compared", false);
 }
 
@@ -390,5 +390,76 @@ fn a_missing_helm_value_may_enable_pruning() {
         let defaults = ("chart/values.yaml", "prune: false");
         let files = [CHART, defaults, ("shop.yaml", &release), (TEMPLATE, &template), ("apps/a.yaml", CLAIM)];
         expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn an_edit_of_a_custom_resource_is_harmless_only_with_a_proof() {
+    let old = "{apiVersion: x.example/v1, kind: Search, metadata: {name: a, labels: {x.example/cluster: one}}, spec: {
+        image: 'search:1', resources: {limits: {memory: 1Gi}}, retentionSize: 0, shard: 1,
+        pools: [{component: masters, replicas: 3, diskSize: 30Gi}, {component: hot}]}}";
+    for (from, to, field) in [
+        ("masters", "main", Some("spec.pools[0].component")),
+        (", {component: hot}", "", Some("spec.pools[1].component")),
+        ("component: hot", "component: hot, wipe: true", Some("spec.pools[1].wipe")),
+        ("replicas: 3", "replicas: 2", Some("spec.pools[0].replicas")),
+        ("30Gi", "20Gi", Some("spec.pools[0].diskSize")),
+        ("Size: 0", "Size: 1Gi", Some("spec.retentionSize")),
+        ("shard: 1", "shard: 2", Some("spec.shard")),
+        ("cluster: one", "cluster: two", Some("metadata.labels[x.example/cluster]")),
+        ("name: a", "name: a, annotations: {x.example/reset: now}", Some("metadata.annotations[x.example/reset]")),
+        ("name: a", "name: a, annotations: {argocd.argoproj.io/sync-wave: '1'}", None),
+        ("labels: {", "labels: {example.com/team: a, ", None),
+        ("search:1", "search:2", None),
+        ("memory: 1Gi", "memory: 512Mi, cpu: 1", None),
+        ("replicas: 3", "replicas: 5, tolerations: [{operator: Exists}]", None),
+        ("30Gi", "1Ti", None),
+    ] {
+        let report = review(&[("a.yaml", old)], &[("a.yaml", &old.replace(from, to))]);
+        let part = field.map_or("not compared".to_owned(), |field| format!("the change to {field} may affect"));
+        assert_eq!(severities(&report, &part), Vec::from_iter(field.map(|_| "warning")), "{to}: {report}");
+    }
+}
+
+#[test]
+fn an_unknown_value_in_an_object_is_assumed_to_delete() {
+    let annotated =
+        |annotations: &str| CLAIM.replace("name: data", &format!("name: data, annotations: {{{annotations}}}"));
+    let protected = annotated("kustomize.toolkit.fluxcd.io/prune: disabled, kustomize.toolkit.fluxcd.io/ssa: '${V}'");
+    let set = STATEFUL_SET.replace("${V}", "1").replace("whenScaled: Delete", "whenDeleted: '${V}'");
+    for (object, known) in [(protected, "Merge"), (set, "Retain")] {
+        for (value, is_lost) in [("${V}", true), (known, false)] {
+            let object = object.replace("${V}", value);
+            expect(&review(&with_variables(&object), &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+        }
+    }
+    for (value, is_lost) in [("${V}", true), ("PostDelete", false)] {
+        let hook = annotated(&format!("argocd.argoproj.io/hook: '{value}'"));
+        let files = [("shop.yaml", APPLICATION), ("apps/claim.yaml", &hook)];
+        expect(&review(&files, &[("apps/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_hidden_edit_can_select_other_data() {
+    let custom = "{apiVersion: x.example/v1, kind: Database, metadata: {name: a}, spec: {KEY: '${V}'}}";
+    let job =
+        JOB.replace("restartPolicy", "volumes: [{name: v, persistentVolumeClaim: {claimName: '${V}'}}], restartPolicy");
+    for (object, is_unknown) in
+        [(custom.replace("KEY", "pool"), true), (custom.replace("KEY", "image"), false), (job, true)]
+    {
+        let report = review(&with_variables(&object), &[("apps/vars.yaml", &VARIABLES.replace("used", "edited"))]);
+        expect(&report, "not compared", is_unknown);
+    }
+}
+
+#[test]
+fn an_unknown_range_of_an_autoscaler_may_shrink() {
+    let autoscaler = "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: db}, spec: {
+        scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: db}, minReplicas: '${V}', maxReplicas: 9}}";
+    let old = format!("{}---\n{autoscaler}", STATEFUL_SET.replace("  replicas: ${V}\n", ""));
+    for (from, to, is_unknown) in [("'${V}'", "2", true), ("image: db", "image: next", false)] {
+        let report = review(&with_variables(&old), &[("apps/a.yaml", &old.replace(from, to))]);
+        expect(&report, "not compared: StatefulSet", is_unknown);
     }
 }

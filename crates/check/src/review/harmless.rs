@@ -1,0 +1,98 @@
+//! The edits that are known to destroy no data.
+//!
+//! The code of an operator is unknown, so any other edit of its resource may remove a member, a volume or a database.
+
+use super::diff::{self, Difference};
+use crate::input::origin::scalar_text;
+use crate::input::path;
+use crate::repository::fields::text;
+use kinds::quantity::Quantity;
+use object::Value;
+
+/// The keys with which custom resources configure volumes. Below one of them, only a larger amount is harmless.
+pub(super) const STORAGE_KEYS: [&str; 7] = [
+    "persistence",
+    "storage",
+    "storageClass",
+    "storageClassName",
+    "volume",
+    "volumeClaimTemplate",
+    "volumeClaimTemplates",
+];
+
+/// The fields of a Pod that operators pass on. Their content decides only how a container runs.
+const POD_SECTIONS: [&str; 9] = [
+    "affinity",
+    "env",
+    "imagePullSecrets",
+    "livenessProbe",
+    "readinessProbe",
+    "securityContext",
+    "startupProbe",
+    "tolerations",
+    "topologySpreadConstraints",
+];
+
+/// The keys of the scalars that select a program, its compute resources, or the time at which it runs.
+const RUNTIME_KEYS: [&str; 14] = [
+    "cpu",
+    "description",
+    "enablePodMonitor",
+    "ephemeral-storage",
+    "image",
+    "imageName",
+    "imagePullPolicy",
+    "interval",
+    "logLevel",
+    "memory",
+    "priorityClassName",
+    "refreshInterval",
+    "schedule",
+    "version",
+];
+
+/// The endings of the keys that set a number of members.
+const COUNT_KEYS: [&str; 7] = ["count", "instances", "members", "nodes", "replicas", "servers", "shards"];
+
+/// The endings of the keys that set a capacity. The value 0 can mean that there is no limit.
+const CAPACITY_KEYS: [&str; 5] = ["capacity", "connections", "partitions", "size", "storage"];
+
+/// The domains of the labels and annotations that no operator defines. The review models those of deployers.
+const COMMON_DOMAINS: [&str; 5] = ["argoproj.io", "fluxcd.io", "helm.sh", "kubernetes.io", "prometheus.io"];
+
+/// Returns the first field whose edit is not known to be harmless.
+pub(super) fn unproven_field(old: &Value, new: &Value) -> Option<String> {
+    let retains_claims = text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Retain";
+    let mut differences = diff::differences("", old, new).into_iter();
+    differences.find(|difference| !is_harmless(difference, retains_claims)).map(|difference| difference.field)
+}
+
+/// Returns whether a field is harmless with any value.
+pub(super) fn allows_any_value(field: &str) -> bool {
+    let steps = path::parse(field, false);
+    let steps = Vec::from_iter(steps.iter().map(String::as_str));
+    match steps[..] {
+        ["apiVersion"] | ["status", ..] | ["metadata", "name" | "namespace"] => true,
+        _ if steps.iter().any(|step| STORAGE_KEYS.contains(step)) => false,
+        [.., "labels" | "annotations"] | [.., "image", "tag"] => true,
+        [.., "labels" | "annotations", key] => !may_address_operator(key),
+        [.., key] if RUNTIME_KEYS.contains(&key) => true,
+        _ => steps.iter().any(|step| POD_SECTIONS.contains(step)),
+    }
+}
+
+fn is_harmless(Difference { field, old, new, .. }: &Difference, retains_claims: bool) -> bool {
+    let has_ending = |endings: &[&str]| endings.iter().any(|ending| field.to_lowercase().ends_with(ending));
+    let amount = |value: Option<&Value>| Quantity::parse(&scalar_text(value?)?).ok();
+    match amount(*old).zip(amount(*new)) {
+        Some((before, after)) if has_ending(&COUNT_KEYS) => before <= after || retains_claims,
+        Some((before, after)) if has_ending(&CAPACITY_KEYS) => {
+            before <= after && amount(Some(&0.into())) < Some(before)
+        }
+        _ => allows_any_value(field) || old.is_none() && field.starts_with("metadata.labels"),
+    }
+}
+
+fn may_address_operator(key: &str) -> bool {
+    key.split_once('/').is_some_and(|(prefix, _)| !COMMON_DOMAINS.iter().any(|domain| prefix.ends_with(domain)))
+}
