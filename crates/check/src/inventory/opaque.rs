@@ -88,6 +88,8 @@ pub(crate) struct FileState {
     pub name: String,
     /// It is `None` if the file cannot be read or Git ignores it. Such a file counts as changed.
     pub digest: Option<String>,
+    /// For a kustomization, the digest of its fields other than `resources` and `images`.
+    pub transformations: Option<String>,
     pub is_link: bool,
     /// Whether it is within the user's paths.
     pub is_checked: bool,

@@ -5,7 +5,7 @@ use super::{Context, cache, deploying_tool, helm, paths};
 use crate::input::{file, files};
 use crate::inventory::{FileState, Snapshot};
 use crate::parallel;
-use object::{Value, json};
+use object::{Value, json, yaml};
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -30,6 +30,7 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
         let state = FileState {
             name: context.names.of(path),
             digest: digest(path).filter(|_| !context.is_ignored(path)),
+            transformations: transformations(path),
             is_link: path.is_symlink(),
             is_checked,
             is_read,
@@ -83,6 +84,15 @@ pub(super) fn key(context: &Context<'_>, path: &Path) -> PathBuf {
         Some(top) => path.strip_prefix(top).unwrap_or(path).to_owned(),
         None => paths::relative(context.names.common_directory(), path),
     }
+}
+
+/// Returns the digest of the fields with which a kustomization can rename, move or remove its objects.
+fn transformations(path: &Path) -> Option<String> {
+    let is_kustomization = files::KUSTOMIZATIONS.contains(&files::name(path)) && path.is_file();
+    let mut kustomization = yaml::parse(&is_kustomization.then(|| std::fs::read(path))?.ok()?).ok()?;
+    kustomization.remove_at(&["resources"]);
+    kustomization.remove_at(&["images"]);
+    Some(cache::digest(&json::to_vec(&kustomization)))
 }
 
 /// Returns the digest of a file's content, or of the target that a link names.

@@ -154,10 +154,12 @@ impl<'a> Edits<'a> {
     }
 
     /// Returns the edits of the objects that a reference can mean. An empty name or namespace matches any.
+    /// Labels matter only to a reference without a name, which may select by them.
     fn named(&self, [kind, namespace, name]: [&str; 3], site: &Site) -> std::vec::IntoIter<&Edit<'a>> {
         let is_meant = |edit: &&Edit| {
             let [_, own_namespace, own_name] = references::name(edit.entry.manifest);
-            (name.is_empty() || name == own_name)
+            let is_label = |field: &String| field.starts_with("metadata.labels");
+            (name.is_empty() || name == own_name && !edit.fields.iter().all(is_label))
                 && (namespace.is_empty() || own_namespace.is_empty() || namespace == own_namespace)
                 && (edit.site == site || !edit.site.is_cluster || !site.is_cluster)
         };

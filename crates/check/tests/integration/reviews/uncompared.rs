@@ -101,8 +101,9 @@ fn a_custom_resource_that_describes_other_objects_is_not_compared() {
     for (spec, is_reported) in [
         ("repo: 'https://git.example/db', paths: [ONE]", true),
         ("helmCharts: [{chartVersion: ONE}]", true),
+        ("chart: db, version: ONE", true),
         (&format!("forProvider: {{manifest: {claim}}}"), true),
-        ("dnsNames: [ONE]", false),
+        ("image: ONE", false),
     ] {
         let object = format!("apiVersion: x.example/v1\nkind: Thing\nmetadata: {{name: a}}\nspec: {{{spec}}}");
         let report = review(&[("a.yaml", &object)], &[("a.yaml", &object.replace("ONE", "TWO"))]);
@@ -356,13 +357,62 @@ fn an_edit_can_make_a_controller_delete_its_data() {
     let copied = generated.replace("generatorRef", "storeRef");
     for (old, [from, to], expected) in [
         (database, ["present", "absent"], &["warning"][..]),
-        (database, ["ensure: present", "owner: absent"], &[]),
+        (database, ["present", "present, description: absent"], &[]),
         (generated, ["target: {}", "target: {name: b}"], &["warning"]),
-        (generated, ["target: {}", "target: {name: a}"], &[]),
+        (generated, ["metadata: {", "metadata: {labels: {a: b}, "], &["warning"]),
         (&copied, ["target: {}", "target: {name: b}"], &[]),
     ] {
         let report =
             review(&[("a.yaml", APPLICATION), ("apps/a.yaml", old)], &[("apps/a.yaml", &old.replace(from, to))]);
         assert_eq!(severities(&report, "that a controller creates"), expected, "{report}");
+    }
+}
+
+#[test]
+fn a_label_of_a_source_does_not_affect_its_releases() {
+    let source =
+        "{apiVersion: source.toolkit.fluxcd.io/v1, kind: HelmRepository, metadata: {name: charts, namespace: shop},
+        spec: {url: 'https://charts.example'}}";
+    let release = RELEASE.replace("GitRepository, name: flux-system", "HelmRepository, name: charts");
+    for (from, to, is_unknown) in [("metadata: {", "metadata: {labels: {a: b}, ", false), ("example", "test", true)] {
+        let report = review(&[("a.yaml", source), ("b.yaml", &release)], &[("a.yaml", &source.replace(from, to))]);
+        expect(&report, "not compared", is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_harmless_change_does_not_interfere_with_a_later_base() {
+    let file = "apps/kustomization.yaml";
+    let files = [
+        ("shop.yaml", APPLICATION),
+        (file, "resources: [job.yaml, claim.yaml]"),
+        ("apps/job.yaml", JOB),
+        ("apps/claim.yaml", CLAIM),
+    ];
+    let extended = (file, "resources: [job.yaml, claim.yaml, a.yaml]");
+    let patch = "{resources: [job.yaml, claim.yaml], patches: [{path: a.yaml, target: {kind: ConfigMap}}]}";
+    let cases: [(&Files, bool); 9] = [
+        (&[extended, ("apps/a.yaml", CONFIG_MAP)], false),
+        (&[("apps/job.yaml", &JOB.replace("web:1", "web:2"))], false),
+        (&[(file, "{resources: [job.yaml, claim.yaml], images: [{name: web, newTag: '2'}]}")], false),
+        (&[extended, ("apps/a.yaml", &CLAIM.replace(": data", ": more"))], true),
+        (&[(file, "resources: [claim.yaml]")], true),
+        (&[(file, patch), ("apps/a.yaml", CONFIG_MAP)], true),
+        (&[("apps/job.yaml", &JOB.replace("Never", "OnFailure"))], true),
+        (&[("apps/claim.yaml", &CLAIM.replace("1Gi", "2Gi"))], true),
+        (&[("shop.yaml", &with_sync_options("Force=true"))], true),
+    ];
+    let root = repository(&files);
+    let sources = sources(root.path());
+    let previous = read_repository(&sources);
+    for (edits, interferes) in cases {
+        let _ = std::fs::remove_file(root.path().join("apps/a.yaml"));
+        for (name, text) in files.iter().chain(edits) {
+            std::fs::write(root.path().join(name), text).unwrap();
+        }
+        let current = read_current(&sources, Some(&previous));
+        let later = [Path::new("apps/later.yaml")];
+        assert_eq!(check::internal::may_interfere(&sources, &previous, &current, &later), interferes, "{edits:?}");
     }
 }
