@@ -21,9 +21,8 @@ pub(super) const STORAGE_KEYS: [&str; 7] = [
 ];
 
 /// The fields of a Pod that operators pass on. Their content decides only how a container runs.
-const POD_SECTIONS: [&str; 9] = [
+const POD_SECTIONS: [&str; 8] = [
     "affinity",
-    "env",
     "imagePullSecrets",
     "livenessProbe",
     "readinessProbe",

@@ -10,8 +10,8 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 /// The types of volumes whose content ends with the Pod or comes from other objects. Any other type may hold data.
-const TRANSIENT_TYPES: [&str; 9] =
-    ["configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "gitRepo", "image", "projected", "secret"];
+const TRANSIENT_TYPES: [&str; 8] =
+    ["configMap", "downwardAPI", "emptyDir", "ephemeral", "gitRepo", "image", "projected", "secret"];
 
 /// The directories that belong to a node's operating system.
 const SYSTEM_DIRECTORIES: [&str; 8] = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/var/log", "/var/run"];
@@ -50,9 +50,7 @@ enum Content<'a> {
 struct Usage<'a, 'v> {
     /// The claims that a workload mounts after the change.
     mounted: HashSet<(&'a Site, &'v Claim<'a>)>,
-    /// The claims that the previous revision creates or mounts.
-    existing: HashSet<(&'a Site, &'v Claim<'a>)>,
-    /// The new claims that start with content.
+    /// The claims that start with content, and that no workload has mounted before.
     restored: HashSet<(&'a Site, &'v Claim<'a>)>,
     /// The claims whose loss has its own warning, or is accepted.
     reported: HashSet<(&'a Site, &'v Claim<'a>)>,
@@ -120,23 +118,23 @@ fn warning(review: &Review, workload: &Entry, site: &Site, volume: &str, subject
 impl<'a, 'v> Usage<'a, 'v> {
     fn of(review: &Review<'a>, changes: &[Change], previous: &'v [Volumes<'a>], current: &'v [Volumes<'a>]) -> Self {
         let mut usage = Usage::default();
+        let mut used = HashSet::new();
         for (old, before) in review.old.entries.iter().zip(previous) {
             let site = review.pairing.site(old.deployer);
-            usage.existing.extend(before.claims.iter().map(|claim| (site, claim)));
+            used.extend(before.claims.iter().map(|claim| (site, claim)));
             for (claim, _) in &before.defined {
                 let names = [old.manifest.qualified_name(), format!("Namespace/{}", old.manifest.value.namespace())];
                 let mut listed = names.into_iter().flat_map(|name| changes_of(changes, site, name));
                 if listed.any(|change| change.loses_data) || is_accepted(review.settings, old.manifest, site) {
                     usage.reported.insert((site, claim));
                 }
-                usage.existing.insert((site, claim));
             }
         }
         for (new, after) in review.new.entries.iter().zip(current) {
             let site = &new.deployer.site;
             usage.mounted.extend(after.claims.iter().map(|claim| (site, claim)));
             let filled = after.defined.iter().filter(|(_, declaration)| has_content(declaration));
-            usage.restored.extend(filled.map(|(claim, _)| (site, claim)).filter(|key| !usage.existing.contains(key)));
+            usage.restored.extend(filled.map(|(claim, _)| (site, claim)).filter(|key| !used.contains(key)));
         }
         usage
     }
@@ -148,13 +146,13 @@ impl<'a, 'v> Usage<'a, 'v> {
     /// Describes a volume whose data a workload has before an update, but not after it.
     fn left_by_update(&self, site: &Site, before: &Volumes, after: &Volumes) -> Option<String> {
         let gained = after.claims.iter().filter(|claim| !before.claims.contains(claim));
-        let (filled, empty): (Vec<&Claim>, Vec<&Claim>) =
-            gained.partition(|claim| self.existing.contains(&(site, claim)) || self.restored.contains(&(site, claim)));
+        let (filled, others): (Vec<&Claim>, Vec<&Claim>) =
+            gained.partition(|claim| self.restored.contains(&(site, claim)));
         let lost = Vec::from_iter(before.mounts.iter().filter(|old| !old.is_among(&after.mounts)));
         let added = Vec::from_iter(after.mounts.iter().filter(|new| !new.is_among(&before.mounts)));
         // Another workload, such as a backup, may still mount the previous claim.
         let is_swapped = |claim: &Claim| {
-            let is_replaced = !empty.is_empty() && !after.claims.contains(claim);
+            let is_replaced = !others.is_empty() && !after.claims.contains(claim);
             let is_displaced = lost.iter().any(|old| old.is_of(claim) && added.iter().any(|new| new.displaces(old)));
             (is_replaced || is_displaced) && !self.reported.contains(&(site, claim))
         };

@@ -373,7 +373,7 @@ fn removing_a_member_of_a_custom_resource_with_storage_is_not_compared() {
         (", {name: events}", "", true),
         ("east", "west", true),
         ("root", "boot", true),
-        ("MODE", "SPEED", false),
+        ("MODE", "SPEED", true),
     ] {
         expect(&review(&[("a.yaml", old)], &[("a.yaml", &old.replace(from, to))]), "not compared", is_unknown);
     }

@@ -222,10 +222,23 @@ fn any_lasting_volume_can_be_left_behind() {
         ("nfs: {server: a, path: /db, readOnly: true}", "emptyDir: {}", false),
         ("hostPath: {path: /srv/db}", "hostPath: {path: /srv/db, type: Directory}", false),
         ("hostPath: {path: /dev/dri}", "emptyDir: {}", false),
+        ("csi: {driver: smb.example}", "emptyDir: {}", true),
         ("configMap: {name: a}", "emptyDir: {}", false),
     ] {
         let job = mounting_job("migrate", "data");
         let [old, new] = [old, new].map(|volume| job.replace("persistentVolumeClaim: {claimName: data}", volume));
+        expect(&edit(APPLICATION, &old, &new), LEFT, is_left);
+    }
+}
+
+#[test]
+fn an_existing_claim_is_not_known_to_have_the_same_data() {
+    let plain = CLAIM.replace(": data", ": other");
+    let restored = plain.replace("spec: {", "spec: {volumeName: v, ");
+    let taken = format!("{restored}---\n{}", mounting_job("owner", "other"));
+    for (others, is_left) in [(plain, true), (restored, false), (taken, true)] {
+        let [old, new] =
+            ["data", "other"].map(|claim| format!("{CLAIM}---\n{others}---\n{}", mounting_job("a", claim)));
         expect(&edit(APPLICATION, &old, &new), LEFT, is_left);
     }
 }
