@@ -1,13 +1,14 @@
 //! The undisturbed runs of a sequence.
 
-use crate::Error;
 use crate::evidence::halted;
 use crate::perturbation::{Fault, Perturbation};
 use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Id, Losses, Object, Symptom, text};
+use crate::{Error, inputs};
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
 use std::sync::Arc;
 
 pub(crate) struct Reference {
@@ -46,6 +47,14 @@ impl Reference {
             run.checkpoints.truncate(step);
             run.activities.truncate(step);
         }
+    }
+
+    /// Returns the states that a run of other steps reaches for as long as they equal those of this reference.
+    pub fn guide_of_prefix(&self, actions: &[Action]) -> Guide {
+        let key = |action| inputs::key(slice::from_ref(action));
+        let pairs = actions.iter().zip(&self.sequence.actions);
+        let last_step = pairs.take_while(|(other, own)| other.step == own.step && key(*other) == key(*own)).count();
+        Guide { last_step, ..guide(&self.runs.read(), None) }
     }
 
     /// Returns the states that a perturbed run has to reach.

@@ -5,14 +5,13 @@ use crate::evidence::{halted, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
-use crate::run::{Guide, Recording};
+use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Checkpoint, Losses, Symptom};
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -297,7 +296,7 @@ impl<'a> History<'a> {
 
     /// Runs some steps. Those that the user's own sequence starts with end as soon as their state is reached.
     pub fn run(&self, actions: &[Action]) -> Result<Recording, Error> {
-        self.search.runner.run(actions, Some(&self.guide(actions)), None)
+        self.search.runner.run(actions, Some(&self.given.guide_of_prefix(actions)), None)
     }
 
     /// Returns whether the operator did its work as well as it does for the user's own steps.
@@ -319,7 +318,7 @@ impl<'a> History<'a> {
         if is_difference && !inputs::has_history(actions) {
             return Ok(None);
         }
-        let mut run = self.search.runner.run_patiently(actions, &self.guide(actions))?;
+        let mut run = self.search.runner.run_patiently(actions, &self.given.guide_of_prefix(actions))?;
         if is_difference
             && run.symptoms.is_empty()
             && let Comparison::Compared { wrong, .. } = self.compare(actions, &run, REFERENCES)?
@@ -344,15 +343,6 @@ impl<'a> History<'a> {
                 && (!is_exit || finding.replay.edits.is_empty() || finding.replay.edits_same_fields(actions))
         });
         finding.map(|it| it.also_if.push(format!("the steps are `{}`", Sequence::describe(actions)))).is_some()
-    }
-
-    fn guide(&self, actions: &[Action]) -> Guide {
-        let pairs = actions.iter().zip(&self.given.sequence.actions);
-        let is_same = |own: &Action, given: &Action| {
-            own.step == given.step && inputs::key(slice::from_ref(own)) == inputs::key(slice::from_ref(given))
-        };
-        let last_step = pairs.take_while(|(own, given)| is_same(own, given)).count();
-        Guide { last_step, ..reference::guide(&self.given.runs.read(), None) }
     }
 }
 

@@ -174,7 +174,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn run(self, given: Sequence) -> Result<Outcome, Error> {
-        let mut references = Vec::from_iter(self.reference(given)?);
+        let mut references = Vec::from_iter(self.reference(given, None)?);
         let result = if references.is_empty() { Ok(()) } else { self.extend_and_perturb(&mut references) };
         let is_interrupted = result.is_err();
         match result {
@@ -217,13 +217,13 @@ impl Search<'_> {
 
     /// Does everything that follows the undisturbed runs of the given steps, which are the first reference.
     fn extend_and_perturb(&self, references: &mut Vec<Reference>) -> Result<(), Error> {
-        for sequence in self.derive(&references[0].sequence) {
-            references.extend(self.reference(sequence)?);
-        }
+        let derived = self.derive(&references[0].sequence);
+        references.extend(self.references(&derived, &references[0], |_| true)?);
         let mut history = History::new(self, &references[0]);
         let wrong_steps = history.check(references)?;
         history.deadline = self.half_time();
         let edited = if self.checks.edits > 0 { history.try_edits()? } else { Vec::new() };
+        let edited = self.references_of_edits(&edited, &references[0])?;
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
             // A fault that repairs the wrong state would be blamed for the difference.
             if let Some(step) = step.filter(|_| !matches!(self.options.scope, Scope::Replay(_))) {
@@ -234,23 +234,35 @@ impl Search<'_> {
                 reference.cut_at(step);
             }
         }
-        references.extend(self.references_of_edits(&edited)?);
+        references.extend(edited);
         self.perturb_all(references)
     }
 
     /// Records the references of edits. The extra ones leave most of the remaining time to the faults.
-    fn references_of_edits(&self, edited: &[Sequence]) -> Result<Vec<Reference>, Error> {
+    fn references_of_edits(&self, edited: &[Sequence], given: &Reference) -> Result<Vec<Reference>, Error> {
         let elapsed = self.started.elapsed();
         let deadline = elapsed + self.options.time.saturating_sub(elapsed) / 4;
+        self.references(edited, given, |sequence| {
+            let is_skipped = sequence.is_extra(sequence.first_new) && self.started.elapsed() >= deadline;
+            if is_skipped {
+                self.warn(format!("`{sequence}` got no faults; raise --time"));
+            }
+            !is_skipped
+        })
+    }
+
+    /// Records the references of those derived sequences that are still wanted when their turn comes.
+    fn references(
+        &self,
+        sequences: &[Sequence],
+        given: &Reference,
+        is_wanted: impl Fn(&Sequence) -> bool + Sync,
+    ) -> Result<Vec<Reference>, Error> {
         let mut references = Vec::new();
         // The runs of one reference are parallel already.
-        for batch in edited.chunks((self.jobs() / REFERENCES).max(1)) {
+        for batch in sequences.chunks((self.jobs() / REFERENCES).max(1)) {
             let recorded = self.in_parallel(batch, |sequence| {
-                if sequence.is_extra(sequence.first_new) && self.started.elapsed() >= deadline {
-                    self.warn(format!("`{sequence}` got no faults; raise --time"));
-                    return Ok(None);
-                }
-                self.reference(sequence.clone())
+                if is_wanted(sequence) { self.reference(sequence.clone(), Some(given)) } else { Ok(None) }
             })?;
             references.extend(recorded.into_iter().flatten());
         }
@@ -258,7 +270,7 @@ impl Search<'_> {
     }
 
     /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
-    fn reference(&self, mut sequence: Sequence) -> Result<Option<Reference>, Error> {
+    fn reference(&self, mut sequence: Sequence, given: Option<&Reference>) -> Result<Option<Reference>, Error> {
         let is_given = sequence.first_new == 0;
         if !is_given && self.is_late() {
             let message = format!("the derived steps `{sequence}` were not run, because --time was over");
@@ -266,7 +278,7 @@ impl Search<'_> {
             return Ok(None);
         }
         let (runs, mut failures): (Vec<_>, Vec<_>) =
-            self.record(&sequence)?.into_iter().partition(|run| run.symptoms.is_empty());
+            self.record(&sequence, given)?.into_iter().partition(|run| run.symptoms.is_empty());
         let Some(run) = failures.pop() else {
             let is_idle = |run: &&Recording| run.activities.iter().skip(1).all(|it| it.writes.is_empty());
             return match runs.iter().find(is_idle).filter(|_| is_given) {
@@ -299,7 +311,7 @@ impl Search<'_> {
             let Some(index) = rejected else { return Err(unusable(&run, &self.runner)) };
             self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
             sequence.actions.remove(index);
-            return self.reference(sequence);
+            return self.reference(sequence, None);
         } else if let Some(cause) = missing_crds {
             self.doubt(None, format!("{skipped}, and {cause}"));
         } else if symptom.is_rejected_step() && self.is_required_deletion(&sequence, &run) {
@@ -319,12 +331,14 @@ impl Search<'_> {
             && failed.is_some_and(|action| matches!(action.step, Step::Delete(_)))
     }
 
-    /// Runs a sequence undisturbed several times, and finds out whether the operator can run beside itself.
-    fn record(&self, sequence: &Sequence) -> Result<Vec<Recording>, Error> {
+    /// Runs a sequence undisturbed several times, and finds out whether the operator can run beside itself. The steps
+    /// that it shares with the `given` reference end as soon as their state is reached.
+    fn record(&self, sequence: &Sequence, given: Option<&Reference>) -> Result<Vec<Recording>, Error> {
         let mut runs: Vec<Recording> = Vec::new();
         let failures = |runs: &[Recording]| runs.iter().filter(|run| !run.symptoms.is_empty()).count();
         while runs.len() < REFERENCES && failures(&runs) < ATTEMPTS {
             let guide = (!runs.is_empty() && failures(&runs) == 0).then(|| reference::guide(&runs, None));
+            let guide = guide.or_else(|| given.map(|given| given.guide_of_prefix(&sequence.actions)));
             let delays: Vec<u64> = (0..).take(self.jobs().min(REFERENCES - runs.len())).collect();
             let mut batch = self.in_parallel(&delays, |delay| {
                 // Runs that start in the same second would agree on values that are derived from the time.
