@@ -363,16 +363,12 @@ fn placeholders(text: &str) -> impl Iterator<Item = &str> {
 }
 
 pub(crate) fn is_placeholder(text: &str) -> bool {
-    text.len() == LENGTH && has_placeholder(text)
+    let digits = text.strip_prefix(OPENING).and_then(|rest| rest.strip_suffix(CLOSING));
+    text.len() == LENGTH
+        && digits.is_some_and(|digits| digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')))
 }
 
 pub(crate) fn has_placeholder(text: &str) -> bool {
-    let is_placeholder = |rest: &[u8]| {
-        let digits = rest.strip_suffix(CLOSING.as_bytes());
-        digits.is_some_and(|digits| digits.iter().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')))
-    };
-    let candidate = |(at, _)| text.as_bytes().get(at + OPENING.len()..at + LENGTH);
-    text.len() >= LENGTH
-        && text.contains(OPENING)
-        && text.match_indices(OPENING).filter_map(candidate).any(is_placeholder)
+    // Most texts have none, and `contains` is faster than a search for positions.
+    text.len() >= LENGTH && text.contains(OPENING) && placeholders(text).next().is_some()
 }

@@ -30,6 +30,8 @@ impl<'a> Revision<'a> {
 pub(crate) struct Pairing<'a> {
     /// For each current entry, the position of its previous one.
     pub previous: Vec<Option<usize>>,
+    /// The positions of the previous entries that have a current one.
+    paired: HashSet<usize>,
     /// The current name of each previous site that has another one now.
     renamed: HashMap<&'a Site, &'a Site>,
     /// The current site of each previous Application, by its site and name, whose destination has another spelling.
@@ -112,6 +114,7 @@ impl<'a> Pairing<'a> {
                 *previous = Some(*only);
             }
         }
+        pairing.paired = pairing.previous.iter().flatten().copied().collect();
         pairing.find_syncs(old, new);
         pairing
     }
@@ -121,11 +124,14 @@ impl<'a> Pairing<'a> {
         self.synced.contains(&(&new.site, new.name.as_str()))
     }
 
-    /// Returns the previous entries that have no current version.
-    pub fn removed(&self, old: Revision<'a>) -> Vec<&'a Entry<'a>> {
-        let paired: HashSet<&usize> = self.previous.iter().flatten().collect();
-        let entries = old.entries.iter().enumerate();
-        entries.filter(|(position, _)| !paired.contains(position)).map(|(_, entry)| entry).collect()
+    /// Returns whether the previous entry at a position has a current version.
+    pub fn is_paired(&self, position: usize) -> bool {
+        self.paired.contains(&position)
+    }
+
+    /// Returns the previous entries that have no current version, with their positions.
+    pub fn removed(&self, old: Revision<'a>) -> impl Iterator<Item = (usize, &'a Entry<'a>)> {
+        old.entries.iter().enumerate().filter(|(position, _)| !self.is_paired(*position))
     }
 
     fn find_syncs(&mut self, old: Revision<'a>, new: Revision<'a>) {

@@ -1,7 +1,7 @@
 //! The request that a deployer sends for an object.
 
 use super::{Deployer, Retained, Tool, has_argo_option, has_flux_option, may_have_flux_option};
-use crate::input::{Manifest, is_crd, type_of};
+use crate::input::{Manifest, is_crd, is_namespaced, type_of};
 use crate::repository::fields::{is_true, list, text};
 use object::Value;
 
@@ -98,12 +98,10 @@ impl Deployer {
     /// Returns whether it drops the unknown fields of an object before it sends it. Flux converts the kinds of
     /// client-go, except roles, to their Go types (`ssa/normalize` in fluxcd/pkg).
     pub fn drops_unknown_fields(&self, object: &Value) -> bool {
-        let (group, _, kind) = type_of(object);
-        let is_built_in = kinds::resources().any(|resource| resource.group == group && resource.kind == kind);
         self.tool == Tool::Flux
-            && is_built_in
+            && is_namespaced(object).is_some()
             && !is_crd(object)
-            && !["Role", "ClusterRole", "APIService"].contains(&kind)
+            && !["Role", "ClusterRole", "APIService"].contains(&type_of(object).2)
     }
 
     pub(super) fn request_for(&self, object: &Value) -> Request {

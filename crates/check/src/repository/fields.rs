@@ -6,6 +6,11 @@ pub(crate) fn text<'v>(value: &'v Value, path: &[&str]) -> &'v str {
     value.str_at(path).unwrap_or_default()
 }
 
+/// Returns the `spec` of an object, or null.
+pub(crate) fn spec_of(object: &Value) -> &Value {
+    object.get("spec").unwrap_or(&Value::Null)
+}
+
 /// Returns a string unless it is empty.
 pub(crate) fn given<'v>(value: &'v Value, path: &[&str]) -> Option<&'v str> {
     value.str_at(path).filter(|text| !text.is_empty())

@@ -7,7 +7,7 @@ use crate::finding::{Finding, Severity};
 use crate::input::place::Fragment;
 use crate::input::{Manifest, type_of};
 use crate::inventory::{Deployer, Tool};
-use crate::unknown::has_placeholder;
+use crate::unknown::known_prefix;
 use object::{Value, map};
 use runtime::internal::Semantics;
 
@@ -16,7 +16,7 @@ const MAX_LABEL_VALUE: usize = 63;
 /// Returns whether the name of a deployer is too long for a label.
 pub(super) fn has_long_name(deployer: &Deployer) -> bool {
     let name = deployer.object.name();
-    name.len() > MAX_LABEL_VALUE && !has_placeholder(name) && !name.contains("{{")
+    name.len() > MAX_LABEL_VALUE && known_prefix(name).is_none()
 }
 
 /// Returns the values of Argo CD's tracking method, from its ConfigMap, its Helm values or its operator's object.

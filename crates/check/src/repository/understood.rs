@@ -3,7 +3,7 @@
 //! Any other field makes its deployer unknown. Add a field here only together with the code that reads it, or if it has
 //! no such effect.
 
-use super::fields::{entries, list};
+use super::fields::{entries, list, spec_of};
 use crate::field;
 use object::Value;
 
@@ -84,7 +84,7 @@ const FIELDS: &[(&str, &str)] = &[
 /// Returns the paths of the fields that are set in an object's `spec`, and that the table lacks. A kind without a row
 /// has none.
 pub(super) fn other_fields(kind: &str, object: &Value) -> Vec<String> {
-    other_fields_at(kind, "spec", object.get("spec").unwrap_or(&Value::Null))
+    other_fields_at(kind, "spec", spec_of(object))
 }
 
 /// Like [`other_fields`], for a value of any type that is at `path`.
@@ -95,7 +95,7 @@ pub(super) fn other_fields_at(type_name: &str, path: &str, value: &Value) -> Vec
 
 /// Returns an edited field whose effect only the cluster can show.
 pub(crate) fn uncomparable_edit(kind: &str, old: &Value, new: &Value) -> Option<String> {
-    let [before, after] = [old, new].map(|object| leaves(kind, "spec", object.get("spec").unwrap_or(&Value::Null)));
+    let [before, after] = [old, new].map(|object| leaves(kind, "spec", spec_of(object)));
     let is_extended = |old: &Leaf| {
         let has_all = |new: &Leaf| {
             old.value.as_array().is_some_and(|items| items.iter().all(|item| list(new.value, &[]).contains(item)))

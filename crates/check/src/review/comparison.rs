@@ -22,7 +22,6 @@ pub(super) fn compare<'a>(review: &Review<'a>, successors: &Successors<'a>, edit
     let mut comparison = Comparison {
         review,
         successors,
-        paired: review.pairing.previous.iter().flatten().copied().collect(),
         uncompared: HashSet::new(),
         containers: Vec::new(),
         effects: Effects::default(),
@@ -40,8 +39,6 @@ pub(super) fn compare<'a>(review: &Review<'a>, successors: &Successors<'a>, edit
 struct Comparison<'a, 'r> {
     review: &'r Review<'a>,
     successors: &'r Successors<'a>,
-    /// The positions of the previous entries that have a current version.
-    paired: HashSet<usize>,
     /// The sites and the names of the changes with [`Action::Unknown`].
     uncompared: HashSet<(&'a Site, String)>,
     /// The Namespaces and CRDs that are deleted, also if they are created again.
@@ -184,11 +181,11 @@ impl<'a> Comparison<'a, '_> {
     fn compare_removed_objects(&mut self) {
         let review = self.review;
         let location = |entry: &Entry<'a>| (review.pairing.site(entry.deployer), review.identity(entry));
-        let surviving: HashSet<_> =
-            self.paired.iter().map(|position| location(&review.old.entries[*position])).collect();
+        let paired = (0..review.new.entries.len()).filter_map(|position| review.previous(position));
+        let surviving: HashSet<_> = paired.map(location).collect();
         let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
         let added = Vec::from_iter(added.map(|(_, entry)| entry));
-        for entry in review.pairing.removed(review.old) {
+        for (_, entry) in review.pairing.removed(review.old) {
             let Entry { manifest, deployer, .. } = *entry;
             let site = review.pairing.site(deployer);
             let survives = surviving.contains(&location(entry));
@@ -260,7 +257,7 @@ impl<'a> Comparison<'a, '_> {
                 }
                 let is_replaced = |it: &mut Change| is_listed(it) && it.action != Action::Unknown;
                 let fields = self.effects.changes.extract_if(.., is_replaced).flat_map(|it| it.fields).collect();
-                let action = if self.paired.contains(&position) { Action::Recreate } else { Action::Delete };
+                let action = if review.pairing.is_paired(position) { Action::Recreate } else { Action::Delete };
                 self.record(entry, site, action, fields, review.loss_of_deletion(entry, &cause));
             }
         }

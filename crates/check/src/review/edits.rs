@@ -6,7 +6,7 @@ use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references;
 use crate::repository::deploying_tool;
-use crate::repository::fields::nodes;
+use crate::repository::fields::{nodes, spec_of};
 use object::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -46,7 +46,7 @@ pub(super) enum EditKind {
 impl<'a> Edits<'a> {
     pub fn new(old: Revision<'a>, new: Revision<'a>, pairing: &Pairing<'a>, snapshots: [&'a Snapshot; 2]) -> Self {
         let mut edits = Edits { files: changed_files(snapshots), ..Edits::default() };
-        for entry in pairing.removed(old) {
+        for (_, entry) in pairing.removed(old) {
             edits.add(entry, pairing.site(entry.deployer), ["kind".to_owned()].into(), EditKind::Removal);
         }
         let mut pending = Vec::new();
@@ -80,7 +80,7 @@ impl<'a> Edits<'a> {
 
     /// Returns the edits of the objects that an object in `site` refers to.
     pub(super) fn used_by(&self, user: &Value, site: &Site) -> Vec<&Edit<'a>> {
-        self.referred_to(user.get("spec").unwrap_or(&Value::Null), user.namespace(), site)
+        self.referred_to(spec_of(user), user.namespace(), site)
     }
 
     /// Returns whether a Secret that registers a cluster with Argo CD is edited, or an object with a template for one.

@@ -5,7 +5,7 @@ use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Site, Tool};
 use crate::repository::fields::{given, list, text};
 use crate::repository::wildcard::{matches_with_braces, matches_with_separator};
-use crate::unknown::has_placeholder;
+use crate::unknown::known_prefix;
 use object::Value;
 use object::internal::spelling::nearest;
 use std::collections::HashSet;
@@ -173,5 +173,5 @@ fn accepts(pattern: &str, value: Option<&str>, separator: Option<char>) -> bool 
 }
 
 fn known(value: &str) -> Option<&str> {
-    (!value.contains("{{") && !has_placeholder(value)).then_some(value)
+    known_prefix(value).is_none().then_some(value)
 }

@@ -12,6 +12,7 @@ use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
+use crate::repository::fields::spec_of;
 use crate::repository::understood;
 use crate::unknown::has_placeholder;
 use object::Value;
@@ -177,7 +178,7 @@ fn has_unknown_effect<'a>(
         return false;
     }
     // That build has the previous versions of the objects that the deployer refers to.
-    let inputs = references::inputs("", old.object.get("spec").unwrap_or(&Value::Null), old.object.namespace());
+    let inputs = references::inputs("", spec_of(&old.object), old.object.namespace());
     let changes_input = |edit: &&Edit<'a>| {
         let Entry { manifest, deployer, .. } = edit.entry;
         let [_, _, name] = references::name(manifest);

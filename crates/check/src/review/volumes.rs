@@ -85,14 +85,10 @@ pub(super) fn abandoned<'a>(review: &Review<'a>, changes: &[Change]) -> Vec<Find
     let has_additions = changes.iter().any(|change| change.action == Action::Add);
     // An orphan keeps its claims, which matters only if something replaces it.
     let ends = |change: &Change| change.action == Action::Delete || change.action == Action::Orphan && has_additions;
-    let paired: HashSet<&usize> = review.pairing.previous.iter().flatten().collect();
-    for (position, (old, before)) in review.old.entries.iter().zip(&previous).enumerate() {
-        // A Job has usually finished, so its removal changes no mount.
-        if paired.contains(&position) || old.manifest.kind() == "Job" {
-            continue;
-        }
+    // A Job has usually finished, so its removal changes no mount.
+    for (position, old) in review.pairing.removed(review.old).filter(|(_, old)| old.manifest.kind() != "Job") {
         let site = review.pairing.site(old.deployer);
-        for claim in before.claims.iter().filter(|claim| usage.is_unused(site, claim)) {
+        for claim in previous[position].claims.iter().filter(|claim| usage.is_unused(site, claim)) {
             if let Some(count) = spare.get_mut(site).filter(|count| **count > 0) {
                 *count -= 1;
             } else if changes_of(changes, site, old.manifest.qualified_name()).any(ends) {

@@ -7,7 +7,7 @@ use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
-use crate::repository::fields::{given, is_true, list, merge, nodes, scalar};
+use crate::repository::fields::{given, is_true, list, merge, nodes, scalar, spec_of};
 use crate::repository::helm::{Owner, computes_with};
 use crate::repository::{Build, Context};
 use crate::unknown::{Unknowns, contains_placeholder};
@@ -37,7 +37,7 @@ pub(in crate::repository) fn generate(
     revisions: &mut BTreeSet<(String, String)>,
     build: &mut Build,
 ) -> Vec<Application> {
-    let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec").unwrap_or(&Value::Null));
+    let (owner, spec) = (Owner::new(manifest, "spec"), spec_of(&manifest.value));
     let is_strict = list(spec, &["goTemplateOptions"]).contains(&"missingkey=error".into());
     let syntax = match is_true(spec, &["goTemplate"]) {
         true => Syntax::Go(if is_strict { MissingKey::Error } else { MissingKey::Invalid }),

@@ -5,7 +5,7 @@ use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::inventory::{Opaque, Packaging, release_name};
-use crate::repository::fields::{given, is_true, list, scalar, text};
+use crate::repository::fields::{given, is_true, list, scalar, spec_of, text};
 use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
 use crate::repository::references::{References, ValuesSource, reference};
 use crate::repository::{Build, Context, cache, paths};
@@ -79,7 +79,7 @@ impl<'a> Reader<'a> {
         };
         let source = self.source(chart_ref, namespace)?;
         if text(chart_ref, &["kind"]) == "HelmChart" {
-            return self.template(source.get("spec").unwrap_or(&Value::Null), source.namespace());
+            return self.template(spec_of(source), source.namespace());
         }
         let url = text(source, &["spec", "url"]);
         let chart = match ["digest", "semver", "tag"].map(|key| scalar(source, &["spec", "ref", key])) {
