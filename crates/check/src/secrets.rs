@@ -350,14 +350,17 @@ pub(crate) fn declares_secret(text: &str) -> bool {
 }
 
 /// Masks the values that the error of a parser or a build quotes from its input, which may be malformed. Any of them may
-/// be meant for a Secret. For the values of a Secret itself, an overlap is enough.
-pub(crate) fn mask_input(error: &str, input: &str) -> String {
+/// be meant for a Secret. For the values of a Secret itself, an overlap is enough, unless the word is in `path`, which
+/// locates the input.
+pub(crate) fn mask_input(error: &str, input: &str, path: &str) -> String {
     let documents = input.split("\n---").filter(|document| declares_secret(document));
     let words: Vec<&str> = documents.flat_map(values_in).flat_map(|text| text.split(is_separator)).collect();
     let quoted = quoted_words(error, input);
     mask_quotations(error, |word| {
         let follows_escape = || error.contains(&format!("\\{word}")) && quoted.iter().any(|end| word.ends_with(end));
-        quoted.contains(word) || follows_escape() || words.iter().any(|secret| overlaps(secret, word))
+        let is_in_path = path.split(is_separator).any(|step| step == word);
+        let reveals = |secret: &&str| *secret == word || !is_in_path && overlaps(secret, word);
+        quoted.contains(word) || follows_escape() || words.iter().any(reveals)
     })
 }
 
@@ -398,7 +401,7 @@ pub(crate) fn mask_quotations(error: &str, is_secret: impl Fn(&str) -> bool) -> 
 }
 
 fn overlaps(secret: &str, text: &str) -> bool {
-    secret == text || runs(text).any(|run| runs(secret).any(|other| other == run))
+    runs(text).any(|run| runs(secret).any(|other| other == run))
 }
 
 pub(crate) fn is_separator(character: char) -> bool {
@@ -499,6 +502,15 @@ mod tests {
     }
 
     #[test]
+    fn the_path_of_a_build_is_masked_only_for_a_whole_value() {
+        let error = "failed to read 'clusters/beam01/apps'";
+        for (value, is_masked) in [("beam01Swordfish", false), ("beam01", true)] {
+            let masked = mask_input(error, &document_of(&[value.to_owned()]), "/work/clusters/beam01");
+            assert_eq!(masked != error, is_masked, "{masked}");
+        }
+    }
+
+    #[test]
     fn an_error_quotes_names_and_keys_but_no_values() {
         let error = "web is invalid: 'web pin abc1'";
         for (input, is_masked) in [
@@ -516,7 +528,7 @@ mod tests {
             ("name: abc1\ndescription: the pin of the web shop", false),
         ] {
             let expected = if is_masked { error.replace("abc1", MASK) } else { error.to_owned() };
-            assert_eq!(mask_input(error, input), expected, "{input}");
+            assert_eq!(mask_input(error, input, ""), expected, "{input}");
         }
     }
 }

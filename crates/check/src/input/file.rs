@@ -74,7 +74,7 @@ fn parse(name: &str, bytes: &[u8]) -> Result<Vec<(Fragment, Vec<String>)>, Findi
     let text = yaml::decode(bytes).map_err(|cause| unreadable(name, &cause))?.into_owned();
     let documents = yaml::documents(text.as_bytes()).map_err(|cause| {
         let hint = if text.contains("{{") { " (render templates before checking them)" } else { "" };
-        Finding::in_file(Severity::Unreadable, name, line_in(&cause), secrets::mask_input(&cause, &text) + hint)
+        Finding::in_file(Severity::Unreadable, name, line_in(&cause), secrets::mask_input(&cause, &text, name) + hint)
     })?;
     let source = Source::new(name.to_owned(), text);
     let (mut out, mut documents) = (Vec::new(), documents.into_iter().peekable());

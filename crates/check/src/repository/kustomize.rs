@@ -170,7 +170,8 @@ fn run(
     };
     output.map_err(|error| {
         let input = rendered.files.values().fold(plan.text(), |input, objects| input + "\n" + objects);
-        error.edit(|message| secrets::mask_input(&message.replace(&*root.to_string_lossy(), ""), &input))
+        let path = directory.to_string_lossy();
+        error.edit(|message| secrets::mask_input(&message.replace(&*root.to_string_lossy(), ""), &input, &path))
     })
 }
 

@@ -68,7 +68,7 @@ pub(super) fn substitute(manifest: &mut Manifest, post_build: &PostBuild) -> Res
     }
     let unset = manifest.unknowns.unset.iter().map(|name| (name.clone(), field_with(&format!("${{{name}")))).collect();
     manifest.value = yaml::parse(expanded.as_bytes()).map_err(|cause| {
-        let cause = crate::secrets::mask_input(&cause, &expanded);
+        let cause = crate::secrets::mask_input(&cause, &expanded, "");
         Diagnostic::new(
             Severity::Error,
             "",
