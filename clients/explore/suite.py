@@ -328,6 +328,19 @@ def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
     assert report["planned"] > 0, report
 
 
+def test_each_further_sample_of_a_kind_gets_its_own_sequence(work: Path) -> None:
+    small = (HERE / "small.yaml").read_text()
+    replicas = {"a": "1", "b": "1", "e": "many", "f": "2"}
+    samples = {f"{name}.yaml": small.replace("name: db", f"name: {name}").replace("replicas: 1", f"replicas: {count}") for name, count in replicas.items()}
+    invariant = "--invariant=ConfigMap: object.metadata.name != 'f'"
+    arguments = [f"--operator='{HERE}/settings.py'", "--oracle=history", "--edits=0", "--time=40s", invariant, "-ojson"]
+    report = json.loads(explore_project(work, 1, samples, *arguments).stdout)
+    [finding] = report["findings"]
+    steps = [line.split("/")[-1] for line in finding["history"] if line.startswith("step")]
+    assert steps == ["a.yaml", "b.yaml", "db.yaml", "f.yaml"], finding
+    expect(" ".join(doubt["message"] for doubt in report["doubts"]), "a sample was left out", "e.yaml")
+
+
 def test_an_incomplete_role_names_the_flag_that_grants_every_permission(work: Path) -> None:
     arguments = [f"--operator='{HERE}/settings.py' token", "--invariant=ConfigMap: object.metadata.name != 'db'"]
     expect(explore_project(work, 2, {}, *arguments).stderr, "`create secrets` (403 Forbidden); add", "pass --service-account none")

@@ -303,11 +303,13 @@ pub(crate) struct Sequence {
     pub first_new: usize,
     /// The first step whose faults are extra: it gets only crashes and stale restarts, as far as the time allows.
     pub first_extra: Option<usize>,
+    /// Whether the first new step applies a further sample of a project, which has to work like the given steps.
+    pub adds_sample: bool,
 }
 
 impl Sequence {
     pub fn new(actions: Vec<Action>, first_new: usize) -> Sequence {
-        Sequence { actions, first_new, first_extra: None }
+        Sequence { actions, first_new, first_extra: None, adds_sample: false }
     }
 
     /// Returns whether a pass needs no fault from a step on.
@@ -333,6 +335,15 @@ impl Sequence {
             }
         }
         (actions.len() > self.actions.len()).then(|| Sequence::new(actions, self.actions.len() + 1))
+    }
+
+    /// Returns this sequence followed by a further sample, and by its deletion if `deletes` is set.
+    pub fn with_sample(&self, sample: &Action, deletes: bool) -> Sequence {
+        let first_new = self.actions.len() + 1;
+        let own = Sequence::new(vec![sample.clone()], 0);
+        let ending = own.with_deletion().filter(|_| deletes).unwrap_or(own);
+        let actions = [self.actions.clone(), ending.actions].concat();
+        Sequence { actions, first_new, first_extra: Some(first_new), adds_sample: true }
     }
 
     /// Returns whether another sequence has all of these steps at its start.

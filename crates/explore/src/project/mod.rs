@@ -10,7 +10,7 @@ use crate::scenario::{self, Action, Manifest};
 use crate::{Error, Step, tool};
 use container::Container;
 use serde_json::json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
@@ -20,6 +20,8 @@ const DEFAULT: &str = "config/default";
 const PARTS: [(&str, &str); 3] =
     [("config/manager", "Deployment"), ("config/rbac", "RoleBinding"), ("config/crd", "CustomResourceDefinition")];
 const SAMPLES: &str = "config/samples";
+/// The number of samples of one custom kind that every run applies.
+const SAMPLES_PER_KIND: usize = 3;
 /// The variable by which the scaffolds restrict a manager to a list of namespaces.
 const WATCHED: &str = "WATCH_NAMESPACE";
 
@@ -64,6 +66,27 @@ pub(crate) fn samples() -> Result<(Vec<Action>, Vec<Error>), Error> {
         return Err(unusable(errors.first().map_or("it has no samples".to_owned(), Error::to_string)));
     }
     Ok((actions, errors))
+}
+
+/// Removes and returns the samples that only add further resources of some kinds, which no other sample refers to. Each
+/// of them would make every run longer, and add about as many perturbations as the first.
+pub(crate) fn take_further_samples(samples: &mut Vec<Action>) -> Vec<Action> {
+    let mut contents = String::new();
+    for manifest in samples.iter().flat_map(|sample| &sample.manifests) {
+        let mut content = manifest.object.clone();
+        content.remove_at(&["metadata"]);
+        object::json::write(&mut contents, &content);
+    }
+    let mut counts = BTreeMap::<String, usize>::new();
+    let is_further = |sample: &mut Action| {
+        let ids = || sample.manifests.iter().map(|manifest| &manifest.id);
+        let kinds: BTreeSet<_> = ids().filter(|id| id.builtin_kind().is_empty()).map(|id| &id.kind).collect();
+        kinds.iter().for_each(|kind| *counts.entry((*kind).clone()).or_default() += 1);
+        !kinds.is_empty()
+            && kinds.iter().all(|kind| counts[*kind] > SAMPLES_PER_KIND)
+            && !ids().any(|id| id.builtin_kind() == "Namespace" || contents.contains(&format!("{:?}", id.name)))
+    };
+    samples.extract_if(.., is_further).collect()
 }
 
 /// Checks that the working directory has a project.
@@ -185,6 +208,7 @@ fn assemble(build: impl Fn(&str) -> Result<Vec<Manifest>, Error>) -> Result<Vec<
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::scenario::Sequence;
 
     const BUILT: &str = "
 {apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: serving, namespace: system}}
@@ -203,6 +227,22 @@ mod tests {
         let setup: Vec<_> = project.setup.manifests.iter().map(|it| it.id.to_string()).collect();
         assert_eq!(setup, ["Namespace system", "Namespace team", "Deployment system/helper"]);
         assert_eq!(project.deployment.id.name, "db-controller-manager");
+    }
+
+    #[test]
+    fn a_further_sample_repeats_a_kind_and_no_other_refers_to_it() {
+        let sample = |(kind, name, peer): (&str, &str, &str)| {
+            let version = if kind == "Secret" { "v1" } else { "a.io/v1" };
+            let yaml = format!(
+                "{{apiVersion: {version}, kind: {kind}, metadata: {{name: {name}}}, spec: {{peer: '{peer}'}}}}"
+            );
+            Action::new(Step::Apply(name.into()), vec![Manifest::of(&yaml)])
+        };
+        let databases = ["a", "b", "c", "d", "e", "f"].map(|name| ("Db", name, ""));
+        let secrets = ["g", "h", "i", "j"].map(|name| ("Secret", name, ""));
+        let mut samples = databases.into_iter().chain(secrets).chain([("Backup", "k", "e")]).map(sample).collect();
+        assert_eq!(Sequence::describe(&take_further_samples(&mut samples)), "d f");
+        assert_eq!(Sequence::describe(&samples), "a b c e g h i j k");
     }
 
     #[test]

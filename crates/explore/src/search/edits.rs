@@ -88,7 +88,7 @@ impl History<'_> {
                 actions.push(actions[case.sample].clone());
             }
             let first_extra = Some(first_new + usize::from(Some(index) == first));
-            sequences.push(Sequence { actions, first_new, first_extra });
+            sequences.push(Sequence { first_extra, ..Sequence::new(actions, first_new) });
         }
         sequences.sort_by_key(|sequence| sequence.is_extra(sequence.first_new));
         Ok(sequences)

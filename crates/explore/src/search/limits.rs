@@ -34,6 +34,7 @@ impl Search<'_> {
     pub(super) fn note_limits(&self, reference: &Reference) {
         let runs = reference.runs.read();
         let is_given = reference.sequence.first_new == 0;
+        let is_declared = is_given || reference.sequence.adds_sample;
         for (id, field) in reference::guide(&runs, None).baseline.masked() {
             match field {
                 Some(field) => _ = self.outcome.lock().report.masked.insert(id.pattern(Some(&field))),
@@ -79,7 +80,7 @@ impl Search<'_> {
         {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
-        if is_given && self.runner.rules.strictness == Strictness::Strict {
+        if is_declared && self.runner.rules.strictness == Strictness::Strict {
             self.note_missing_crds(&reference.sequence.actions, &runs[0]);
         }
         if is_given && !has_findings {
@@ -95,7 +96,7 @@ impl Search<'_> {
             });
             let message = format!("{id} never became ready; {remedy}");
             // A derived sequence may lack the later step that makes the resource ready.
-            if is_given { self.doubt(Some(Limit::NeverReady), message) } else { self.warn(message) }
+            if is_declared { self.doubt(Some(Limit::NeverReady), message) } else { self.warn(message) }
         }
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
             if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {

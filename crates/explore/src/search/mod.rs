@@ -138,11 +138,14 @@ pub fn investigate(
         runs: AtomicUsize::new(0),
     };
     let jobs = AtomicUsize::new(options.jobs);
+    let further_samples =
+        if checks.uses_samples(scenario) { project::take_further_samples(&mut actions) } else { Vec::new() };
     let search = Search {
         runner,
         scenario,
         checks,
         options,
+        further_samples,
         jobs,
         started: Instant::now(),
         extras: Mutex::default(),
@@ -164,6 +167,8 @@ struct Search<'a> {
     scenario: &'a Scenario,
     checks: &'a Checks,
     options: &'a Options<'a>,
+    /// The samples of a project that each get a sequence of their own, after the given steps.
+    further_samples: Vec<Action>,
     jobs: AtomicUsize,
     started: Instant,
     extras: Mutex<Extras>,
@@ -206,12 +211,14 @@ impl Search<'_> {
             Scope::Steps => Vec::new(),
             Scope::Derived => given.derive(),
         };
-        if self.checks.oracles.contains(&Oracle::Deletion)
+        let deletes = self.checks.oracles.contains(&Oracle::Deletion);
+        if deletes
             && let Some(deletion) = given.with_deletion()
             && !derived.iter().any(|other| deletion.is_prefix_of(other))
         {
             derived.insert(0, deletion);
         }
+        derived.extend(self.further_samples.iter().map(|sample| given.with_sample(sample, deletes)));
         derived
     }
 
@@ -314,6 +321,8 @@ impl Search<'_> {
             return self.reference(sequence, None);
         } else if let Some(cause) = missing_crds {
             self.doubt(None, format!("{skipped}, and {cause}"));
+        } else if symptom.is_rejected_step() && sequence.adds_sample && run.checkpoints.len() == sequence.first_new {
+            self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
         } else if symptom.is_rejected_step() && self.is_required_deletion(&sequence, &run) {
             self.doubt(Some(Limit::Rejected), skipped);
         } else if symptom.is_rejected_step() {
