@@ -51,6 +51,14 @@ struct Observed {
     facts: Facts,
 }
 
+/// The hold that an item has after an attempt to release it.
+pub(crate) enum Held {
+    /// The verdict was to hold the object.
+    Renewed(Hold),
+    /// The object was held before, and its release has failed or waits.
+    Earlier(Hold),
+}
+
 /// A release that is not complete.
 enum Unfinished {
     Waiting { message: String, delay: Duration, declarers: Vec<Declarer> },
@@ -117,7 +125,7 @@ impl Work<'_> {
     }
 
     /// Releases a target, and drops its item once nothing is left to do. Also returns the hold that the item has afterwards.
-    pub async fn release(&self, mut item: Item, prune: Prune<'_>, linkable: &Linkable) -> (Done, Option<Hold>) {
+    pub async fn release(&self, mut item: Item, prune: Prune<'_>, linkable: &Linkable) -> (Done, Option<Held>) {
         let manager = manager(self.parent, &item);
         let total = AtomicUsize::new(0);
         let outcome = retry_on_conflict(|_| async {
@@ -135,7 +143,7 @@ impl Work<'_> {
         })
         .await;
         let writes = total.into_inner();
-        let known = prune.holds.get(&item.identity.object()).cloned();
+        let known = prune.holds.get(&item.identity.object()).cloned().map(Held::Earlier);
         let (message, retry_after, hold) = match outcome {
             Ok(None) => {
                 let shared = &self.keeper.shared;
@@ -151,7 +159,7 @@ impl Work<'_> {
             }
             Ok(Some(Unfinished::Held { hold, declarers })) => {
                 promise::observe(&mut item, &declarers);
-                (hold.message(), None, Some(hold))
+                (hold.message(), None, Some(Held::Renewed(hold)))
             }
             Err(error) => {
                 let action = match (plan::deletion(&item, self.parent), item.state.created) {

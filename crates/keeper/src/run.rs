@@ -19,7 +19,7 @@ use crate::parent::Parent;
 use crate::plan::deletion;
 use crate::policy::Deletion;
 use crate::prune::{Guard, holds_values};
-use crate::release::Prune;
+use crate::release::{Held, Prune};
 use crate::removal::{Cause, is_container};
 use crate::slice::{Remainder, RestoredBy, Restoring, Slice, reject_new};
 use crate::surroundings::Surroundings;
@@ -178,7 +178,12 @@ impl Keeper {
                     linkable.note_unreleased(item, hold.is_some());
                     is_undecided |= hold.is_none() && is_container(&item.identity.object());
                     held += usize::from(hold.is_some());
-                    remainder.holds.extend(hold.map(|hold| (item.identity.object(), hold)));
+                    if let Some(Held::Renewed(hold)) = &hold {
+                        remainder.renewed.push(hold.uid.clone());
+                    }
+                    if let Some(Held::Renewed(hold) | Held::Earlier(hold)) = hold {
+                        remainder.holds.insert(item.identity.object(), hold);
+                    }
                 }
                 outcome.release_failures += usize::from(done.is_failure());
                 outcome.take(done);

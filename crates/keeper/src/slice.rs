@@ -93,6 +93,9 @@ pub struct Remainder {
     pub homeless: Vec<Identity>,
     /// The held deletions after the run.
     pub holds: Holds,
+    /// The UIDs of the objects that the run has decided to hold. The other holds are earlier ones, whose release has failed,
+    /// waits, or was not tried.
+    pub renewed: Vec<String>,
 }
 
 impl Keeper {

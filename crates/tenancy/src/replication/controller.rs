@@ -448,7 +448,7 @@ impl Job<'_> {
                 shared.enqueue(&key);
             }
         }
-        let Totals { outcome, rejected, missing_namespaces, is_newly_granted, has_data, taken } = &pass.totals;
+        let Totals { outcome, rejected, missing_namespaces, is_newly_granted, has_data, taken, renewed } = &pass.totals;
         if *has_data || !taken.is_empty() {
             restores::mark_parent(&self.handle, taken).await?;
         }
@@ -491,7 +491,8 @@ impl Job<'_> {
         fields.insert("observedGeneration", stored.metadata.generation);
         store.save(fields).await?;
         if is_whole {
-            held::expire_decisions(&self.handle).await?;
+            let pending = held::pending(&store.inventory.lock(), renewed);
+            held::expire_decisions(&self.handle, &pending).await?;
         }
         let has_new_room = *rejected > 0 && store.inventory.lock().len() < size;
         let retry = (has_new_room || *is_newly_granted && !is_ready).then_some(AUTHORIZATION_DELAY);

@@ -8,6 +8,7 @@ use keeper::internal::prune::{self, APPROVE, DELETION_HELD, RELEASE};
 use object::Value;
 use runtime::internal::controller::{Error, Handle, ignore_gone};
 use runtime::status::Condition;
+use std::collections::BTreeSet;
 
 /// Returns the condition about held objects, if there are any, and emits an Event if it differs from the `known` one.
 pub(super) fn report(
@@ -26,10 +27,16 @@ pub(super) fn report(
     Some(Condition { kind: DELETION_HELD, status: Some(true), reason, message })
 }
 
-/// Removes the approvals and releases that a run has executed. Those that have arrived since stay for the next run.
-pub(super) async fn expire_decisions(parent: &Handle) -> Result<(), Error> {
+/// Returns the UIDs of the held objects for which a pass could not execute a decision. It has `renewed` the other holds.
+pub(super) fn pending(inventory: &Inventory, renewed: &BTreeSet<String>) -> BTreeSet<String> {
+    inventory.held().map(|(_, hold)| &hold.uid).filter(|uid| !renewed.contains(*uid)).cloned().collect()
+}
+
+/// Removes the approvals and releases that a run has seen, except the `pending` ones. Those that have arrived since stay too.
+pub(super) async fn expire_decisions(parent: &Handle, pending: &BTreeSet<String>) -> Result<(), Error> {
     let is_new = |uid: &str| [APPROVE, RELEASE].iter().all(|key| prune::uids(parent.seen(), key).all(|it| it != uid));
-    let build = |latest: &Value| Ok(prune::expire_decisions(latest, is_new).map(Patch::Json));
+    let stays = |uid: &str| pending.contains(uid) || is_new(uid);
+    let build = |latest: &Value| Ok(prune::expire_decisions(latest, stays).map(Patch::Json));
     match parent.write(&PatchParams::default(), &build).await {
         // A new decision has failed the patch's test, and has queued another run.
         Err(Error::Request(error)) if error.is_invalid() => Ok(()),

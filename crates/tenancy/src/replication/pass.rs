@@ -90,6 +90,8 @@ pub struct Totals {
     pub has_data: bool,
     /// The names of the targets that exist with the values of another client.
     pub taken: BTreeSet<String>,
+    /// The UIDs of the objects that the pass has decided to hold.
+    pub renewed: BTreeSet<String>,
 }
 
 /// The state of a pass.
@@ -293,7 +295,7 @@ impl<'a> Pass<'a> {
             restored_by: Some(&restored_by),
         };
         let run = Run { parent, inventory, desired, extent, verify };
-        let (outcome, Remainder { unwanted, rejected, homeless, holds }) =
+        let (outcome, Remainder { unwanted, rejected, homeless, holds, renewed }) =
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;
         journal.replace(&outcome.items, &holds);
         Box::pin(data.mark_namespaces(shared, &outcome.items)).await;
@@ -301,6 +303,7 @@ impl<'a> Pass<'a> {
             .taken
             .extend(outcome.items.iter().filter(|it| has_foreign_values(it)).map(|it| it.identity.name.to_string()));
         self.totals.rejected += rejected;
+        self.totals.renewed.extend(renewed);
         // With the scope Namespace, only a namespace that has just gone is missing.
         if declared.scope != Scope::Namespace {
             self.totals.missing_namespaces.extend(homeless.iter().map(|id| namespace_of(id).to_owned()));
