@@ -125,7 +125,7 @@ pub(super) fn of_controller<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a>
 pub(super) fn of_field<'a>(entry: &Entry, site: &'a Site, field: &str) -> Uncompared<'a> {
     let field = entry.manifest.unknowns.restore(field);
     let reason =
-        format!("the change to {field} may affect the objects that a controller creates from it, and their data");
+        format!("the change to {field} may affect the objects that a controller creates from it, which may hold data");
     about_object(entry, site, (Severity::Warning, reason))
 }
 
