@@ -8,6 +8,7 @@ kind: ClusterRole
 metadata: {name: manager}
 rules:
 - {apiGroups: [example.com], resources: [databases], verbs: [list]}
+- {apiGroups: [example.org], resources: [backups], verbs: [create]}
 - {apiGroups: [""], resources: [configmaps], verbs: [get, create, update]}
 - {apiGroups: [admissionregistration.k8s.io], resources: [mutatingwebhookconfigurations], verbs: [get, update]}
 ---

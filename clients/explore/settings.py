@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `defaults`, `execs`, `external`, `injects-ca`, `loses-lease`,
-`needs-crd`, `one-replica` and `token` select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
+`injects-ca`, `loses-lease`, `needs-crd`, `one-replica` and `token` select other correct behavior.
 """
 
 import base64
@@ -79,6 +79,10 @@ def reconcile(database: Json) -> None:
         print('no matches for kind "Backup" in version "example.org/v1"')
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": "optional" in BUGS}})
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": ["example.com/backup"]}})
+    if "delegates" in BUGS:
+        metadata = {"name": name, "ownerReferences": [owner], "finalizers": ["example.org/backup"]}
+        backup = {"apiVersion": "example.org/v1", "kind": "Backup", "metadata": metadata}
+        send("POST", "/apis/example.org/v1/namespaces/default/backups", backup, tolerated=409)
     if "fails-without-crd" in BUGS:
         print('ERROR Reconciler error: no matches for kind "Backup" in version "example.org/v1"')
     if "rejected" in BUGS or ("rejected-edit" in BUGS and data.get("replicas") != "1"):

@@ -341,6 +341,14 @@ def test_each_further_sample_of_a_kind_gets_its_own_sequence(work: Path) -> None
     expect(" ".join(doubt["message"] for doubt in report["doubts"]), "a sample was left out", "e.yaml")
 
 
+def test_a_project_gets_the_crd_of_another_product_whose_finalizer_is_removed(work: Path) -> None:
+    crd = (HERE / "crd.yaml").read_text()
+    (work / "backups.yaml").write_text(crd.replace("example.com", "example.org").replace("Database", "Backup").replace("databases", "backups"))
+    scenario = {"operator": f"'{HERE}/settings.py' delegates", "steps": ["config/samples/db.yaml", "delete:config/samples/db.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"project": True}}))
+    expect(explore_project(work, 0, {}, "--replay=replay").stderr, "backups.example.org is installed from backups.yaml")
+
+
 def test_an_incomplete_role_names_the_flag_that_grants_every_permission(work: Path) -> None:
     arguments = [f"--operator='{HERE}/settings.py' token", "--invariant=ConfigMap: object.metadata.name != 'db'"]
     expect(explore_project(work, 2, {}, *arguments).stderr, "`create secrets` (403 Forbidden); add", "pass --service-account none")

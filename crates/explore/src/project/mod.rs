@@ -29,6 +29,8 @@ const WATCHED: &str = "WATCH_NAMESPACE";
 pub(crate) struct Project {
     /// Its objects, except for the manager's Deployment and the kinds that other products define.
     pub setup: Action,
+    /// The API groups of the CRDs in its kustomizations.
+    groups: BTreeSet<String>,
     deployment: Manifest,
     /// Warnings about the objects that do not come from the kustomizations.
     warnings: Vec<String>,
@@ -109,6 +111,7 @@ impl Project {
             }
         };
         let mut manifests = assemble(build)?;
+        let groups = groups(&manifests);
         let mut warnings = Vec::new();
         let known: Vec<&Manifest> = manifests.iter().chain(others.iter().copied()).collect();
         for (path, crd) in crds::missing(Path::new("."), &known) {
@@ -119,7 +122,7 @@ impl Project {
             ));
             manifests.push(crd);
         }
-        Ok(Project { warnings, ..Project::new(manifests, others)? })
+        Ok(Project { groups, warnings, ..Project::new(manifests, others)? })
     }
 
     fn new(mut manifests: Vec<Manifest>, others: &[&Manifest]) -> Result<Project, Error> {
@@ -141,7 +144,17 @@ impl Project {
         for name in namespaces {
             setup.extend(namespace(name)?.manifests);
         }
-        Ok(Project { setup: Action::new(Step::Apply(DEFAULT.into()), setup), deployment, warnings: Vec::new() })
+        let setup = Action::new(Step::Apply(DEFAULT.into()), setup);
+        Ok(Project { setup, groups: BTreeSet::new(), deployment, warnings: Vec::new() })
+    }
+
+    /// Returns the API groups of the other products in a setup. The project defines none of them, and no step uses them.
+    pub fn foreign_groups(&self, setup: &[Action], steps: &[Action]) -> BTreeSet<String> {
+        let mut foreign = &groups(setup.iter().flat_map(|action| &action.manifests)) - &self.groups;
+        for manifest in steps.iter().flat_map(|step| &step.manifests) {
+            foreign.remove(&manifest.id.group);
+        }
+        foreign
     }
 
     /// Writes the files of the manager's container to `directory`. If `command` is empty, it builds the manager there.
@@ -164,6 +177,12 @@ impl Project {
             warnings: [self.warnings.clone(), container.warnings].concat(),
         })
     }
+}
+
+/// Returns the API groups that the CRDs among some manifests define.
+fn groups<'a>(manifests: impl IntoIterator<Item = &'a Manifest>) -> BTreeSet<String> {
+    let crds = manifests.into_iter().filter(|manifest| manifest.id.builtin_kind() == "CustomResourceDefinition");
+    crds.filter_map(|crd| crd.object.str_at(&["spec", "group"])).map(str::to_owned).collect()
 }
 
 /// Returns a step that creates a namespace.

@@ -58,6 +58,8 @@ pub(crate) struct Cluster {
     pub interceptor: Arc<Interceptor>,
     /// The client of the user, who is an administrator.
     pub client: Client,
+    /// A client whose writes count as those of the cluster itself.
+    pub system: Client,
     pub operator_kubeconfig: PathBuf,
     pub user_kubeconfig: PathBuf,
     _controllers: (Vec<Running>, Arc<InProcess>),
@@ -102,12 +104,14 @@ impl Cluster {
         let transport = Arc::new(InProcess::controller_manager(server.clone()));
         let context = new_context(server, environment, checks, strictness)
             .wrap_transport(|_| Arc::new(Borrowed(Arc::downgrade(&transport))));
+        let system = context.client().clone();
         let running = (controllers::start(&context, |_| true), transport);
         let user = UserInfo { name: USER.to_owned(), groups: vec![auth::MASTERS.to_owned()], ..UserInfo::default() };
         let client = Client::new(Arc::new(AsUser(interceptor.clone(), user.authenticated()))).with_user_agent(USER);
         Ok(Cluster {
             interceptor,
             client,
+            system,
             operator_kubeconfig,
             user_kubeconfig,
             _controllers: running,

@@ -98,6 +98,7 @@ pub fn investigate(
     let project = checks.project.then(|| Project::open(&own)).transpose()?;
     // The user's setup comes first, because it may have the CRDs that the project's objects need.
     setup.extend(project.as_ref().map(|project| project.setup.clone()));
+    let foreign_groups = project.iter().flat_map(|project| project.foreign_groups(&setup, &actions)).collect();
     let certificate = (checks.webhooks || checks.project).then(|| Certificate::issue(&setup));
     let certificate = certificate.transpose().map_err(Error::Rig)?;
     let mut completed = scenario.clone();
@@ -133,6 +134,7 @@ pub fn investigate(
         setup,
         certificate,
         variables,
+        foreign_groups,
         invariants,
         is_interrupted: options.is_interrupted,
         runs: AtomicUsize::new(0),
