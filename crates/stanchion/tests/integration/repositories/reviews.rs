@@ -141,7 +141,7 @@ fn a_guess_about_the_cluster_proves_an_error_only_in_a_changed_object() {
     repository.write("apps/a.yaml", &objects("c", 8081));
     repository.reports(
         "--schemas catalog --base HEAD .",
-        &["error: G g: mode", "error: Service web", "not checked as an update"],
+        &["not compared: G/a/g", "error: G g: mode", "error: Service web", "not checked as an update"],
     );
 }
 
