@@ -543,13 +543,18 @@ impl Work<'_> {
             return self.failed(item, &message);
         }
         let inherited = rivals.handed_over && is_ours && !item.state.created && !self.dry_run;
-        if inherited {
-            item.state.created = true;
-            item.state.last_apply.get_or_insert_with(|| seconds(self.keeper.shared.now()));
+        // No later apply may ever record a write whose result was lost, because the condition can stay false.
+        let may_lack_record = is_ours && item.state.last_apply.is_none() && !self.dry_run;
+        if let Some(live) = live.filter(|_| inherited || may_lack_record) {
+            item.state.created |= plan::is_created(live, target, rivals);
+            if item.state.created || plan::is_unrecorded(live, target) {
+                item.state.last_apply.get_or_insert_with(|| seconds(self.keeper.shared.now()));
+            }
         }
         let key = item.identity.object();
         if !self.dry_run {
-            self.keeper.shared.index.lock().skipped(&key, target.manager, inherited);
+            let is_new_creator = item.state.created && !target.item.state.created;
+            self.keeper.shared.index.lock().skipped(&key, target.manager, is_new_creator);
         }
         if let Some(operations) = self.retrack(target, desired, live) {
             if !operations.is_empty() {
