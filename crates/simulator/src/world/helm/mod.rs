@@ -100,6 +100,7 @@ impl Helm<'_> {
         let event = if replaced.is_some() { "upgrade" } else { "install" };
         let mut next = self.revisions.next(values, event, &self.line.description);
         let mut known = replaced.map(Revision::members).unwrap_or_default();
+        self.objects.discover(&known, items(&next.values, "/objects")).await?;
         known.extend(self.objects.adoptable(&known, &next.members()).await?);
         if self.line.dry_run.is_some() {
             return Ok(next.content(self.line).to_string());
@@ -153,6 +154,7 @@ impl Helm<'_> {
         let target = stored.iter().find(|it| it.number == number);
         let (target, last) = target.zip(stored.last()).ok_or("the release has no such revision")?;
         let mut next = self.revisions.next(target.values.clone(), "rollback", &format!("Rollback to {number}"));
+        self.objects.discover(&last.members(), items(&next.values, "/objects")).await?;
         self.revisions.create(&next).await?;
         self.run_hooks(&mut next, "pre-rollback").await?;
         if let Err(error) = self.objects.update(&last.members(), &next.members()).await {

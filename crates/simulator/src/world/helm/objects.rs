@@ -23,6 +23,14 @@ pub struct Objects<'a> {
 }
 
 impl Objects<'_> {
+    /// Discovers the kinds of the old and new manifests. Helm does that before it writes, and keeps the result.
+    pub async fn discover(&self, old: &[Value], new: &[Value]) -> Result<(), Error> {
+        for manifest in old.iter().chain(new) {
+            self.api(manifest).await?;
+        }
+        Ok(())
+    }
+
     /// Returns the new manifests whose objects exist already. Fails if one of them is not marked as the release's.
     pub async fn adoptable(&self, old: &[Value], new: &[Value]) -> Result<Vec<Value>, Error> {
         let mut existing = Vec::new();
