@@ -117,17 +117,22 @@ fn used_tenant(script: &mut Script) {
     parent.expect_hold(script);
 }
 
-/// A rollback holds the data that the later version has adopted, and with `--semantics 0.5` what it has created.
+/// A rollback holds the data that the later version has adopted, and with `--semantics 0.5` also other adopted objects
+/// and the data that it has created.
 fn rolled_back_data(script: &mut Script) {
     let mut parent = Parent::new(script, APPLICATION, "parent");
     let data = claims(script, ["adopted", "created"]);
-    script.prepare([data[0].clone()]);
+    let settings = config_map(&script.path("adopted"), json!({}));
+    script.prepare([data[0].clone(), settings.clone()]);
     script.stays(&Id::of(&data[0]));
+    if script.is_strict() {
+        script.stays(&Id::of(&settings));
+    }
     parent.deploy(script, &[]);
     script.recover();
     parent.policies =
         vec![policy("adopt", "take-over", json!({"rules": [{"selector": {"resourceNames": ["adopted"]}}]}))];
-    parent.deploy(script, &data);
+    parent.deploy(script, &[&data[..], &[settings]].concat());
     script.act(User::Admin, Operation::Rollback(parent.id.clone()));
     parent.expect_hold(script);
     script.expect_existence(&Id::of(&data[1]), script.is_strict());

@@ -22,6 +22,7 @@ mod script;
 mod sharing;
 mod tenants;
 mod updates;
+mod volumes;
 mod workflows;
 
 use crate::scenario::{Actor, Scenario, Semantics, Topology};
@@ -69,6 +70,7 @@ fn ordinary() -> impl Iterator<Item = &'static Episode> {
         rules::EPISODES,
         pools::EPISODES,
         builtin::EPISODES,
+        volumes::EPISODES,
     ];
     areas.into_iter().flatten()
 }

@@ -31,10 +31,11 @@ fn limit_secrets(script: &mut Script) {
         spec["namespaceSelectors"] = selectors(script);
         object(kind, script.name, json!({"spec": spec}))
     };
+    let hard = json!({"secrets": "1", "services": "5"});
     let quotas = [
-        quota("GlobalResourceQuota", json!({"quota": {"hard": {"secrets": "1"}}})),
+        quota("GlobalResourceQuota", json!({"quota": {"hard": hard}})),
         quota("GlobalCustomQuota", json!({"limit": 1, "sources": [{"kind": "Secret", "op": "count"}]})),
-        script.tenant(json!({"rules": [{"quota": [{"name": "few", "hard": {"secrets": "1"}}]}]})),
+        script.tenant(json!({"rules": [{"quota": [{"name": "few", "hard": hard}]}]})),
     ];
     let quota = script.dice.pick(&quotas.each_ref());
     script.apply(quota.clone());

@@ -83,7 +83,7 @@ fn failed_place(script: &mut Script) {
 fn failed_dependency(script: &mut Script) {
     let base = replication(script, "base", fragile(&[config_map("base", json!({}))]));
     let dependent = |script: &Script, version, user| {
-        let items = [settings(version), role_binding("visitors", "view", user)];
+        let items = [settings(version), role_binding("visitors", "view", user), role_binding(user, "edit", user)];
         let mut manifest = replication(script, "main", json!([{"rawItems": items}]));
         manifest["spec"]["dependsOn"] = json!([{"name": base["metadata"]["name"]}]);
         manifest
@@ -99,6 +99,7 @@ fn failed_dependency(script: &mut Script) {
     script.expect_version(&second, "1");
     script
         .expect_not(&Id::new("RoleBinding", &script.second_path("visitors")), json!({"subjects": [{"name": "carol"}]}));
+    script.expect_existence(&Id::new("RoleBinding", &script.second_path("carol")), false);
     relabel(script, "gold");
     script.expect_version(&second, "2");
 }

@@ -5,7 +5,7 @@ use super::parent::shop;
 use super::script::Script;
 use crate::generate::manifests::{claim, claim_of, config_map, namespace, object, pod, tenant_namespace, volume};
 use crate::id::{ANY, CLAIM, Id, TENANT};
-use crate::scenario::{Operation, User};
+use crate::scenario::{Operation, Promise, Step, User};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
@@ -134,11 +134,10 @@ fn namespace_labels(script: &mut Script) {
     let name = format!("{}-c", script.name);
     let id = Id::new("Namespace", &name);
     deny(script, namespace(&name, json!({"billing": "free"})), "billing");
-    script.apply_as_member(namespace(&name, json!({})));
-    script.expect(
-        &id,
-        json!({"metadata": {"labels": {TENANT: script.name}, "ownerReferences": [{"name": script.name}]}}),
-    );
+    script.add([Step::Do(User::Member, Operation::Apply(namespace(&name, json!({}))))]);
+    // Admission sets the reference. A namespace that is restored before its Tenant does not get it back.
+    script.promise(Promise::Is(id.clone(), json!({"metadata": {"ownerReferences": [{"name": script.name}]}})));
+    script.expect(&id, json!({"metadata": {"labels": {TENANT: script.name}}}));
     script.rejects(
         User::Member,
         Operation::Tamper(id.clone(), json!({"metadata": {"labels": {"billing": "free"}}})),

@@ -1,0 +1,119 @@
+//! The rules of docs/deletion-reference.md for claims, and for the workloads and passwords that go with them.
+
+use super::Episode;
+use super::parent::{APPLICATION, Parent, REPLICATION, claims, database, password};
+use super::script::Script;
+use crate::generate::manifests::{claim_of, object, volume, workload};
+use crate::id::{CLAIM, CONFIRM, Id, TENANT};
+use crate::scenario::{Decision, Operation, User};
+use serde_json::{Value, json};
+
+pub const EPISODES: &[Episode] = &[
+    Episode::new("shared-password", shared_password),
+    Episode::new("generated-password", generated_password),
+    Episode::new("withdrawn-replicas", withdrawn_replicas),
+    Episode::new("terminating-claim", terminating_claim),
+    Episode::new("changed-retention", changed_retention),
+    Episode::in_tenant("released-volume", released_volume),
+];
+
+/// The Secret of several held claims stays until the last of them is approved.
+fn shared_password(script: &mut Script) {
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    parent.annotations[CONFIRM] = "true".into();
+    let [first, second] = claims(script, ["first", "second"]);
+    let objects = [first, second, password(script, "password")];
+    let [first, second, secret] = objects.each_ref().map(Id::of);
+    parent.deploy(script, &objects);
+    script.stays(&secret);
+    parent.deploy(script, &[]);
+    parent.expect_hold(script);
+    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::DeleteOne));
+    script.expect_existence(&first, false);
+    script.expect_existence(&second, true);
+    script.lift();
+    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::DeleteOne));
+    script.expect_existence(&secret, false);
+}
+
+/// A replication records a password that it generates only once. It stays with claims that have left in an earlier edit.
+fn generated_password(script: &mut Script) {
+    let parent = Parent::new(script, REPLICATION, "parent");
+    let secret = object("Secret", &script.path("password"), json!({"stringData": {"key": "{{ randAlphaNum 12 }}"}}));
+    let block = json!({"generators": [{"template": secret.to_string()}], "policy": {"condition": "object == null"}});
+    let version = |objects: &[Value]| {
+        let mut manifest = parent.declaring(objects);
+        manifest["spec"]["resources"].as_array_mut().into_iter().for_each(|blocks| blocks.push(block.clone()));
+        manifest
+    };
+    script.apply(version(&[database(script, "Retain", None)]));
+    script
+        .expect(&parent.id, json!({"status": {"processedItems": [{"name": "password", "status": {"created": true}}]}}));
+    script.expect_existence(&script.id(CLAIM, "state-db-0"), true);
+    script.stays(&Id::of(&secret));
+    script.apply(version(&[]));
+    script.expect_existence(&script.id("StatefulSet", "db"), false);
+    parent.withdraw(script);
+}
+
+/// A replication that withdraws from an adopted StatefulSet leaves the replicas whose claims would be deleted.
+fn withdrawn_replicas(script: &mut Script) {
+    // A backup lacks the record of the adoption.
+    script.exclude_restore();
+    let parent = Parent::new(script, REPLICATION, "parent");
+    let mut set = database(script, "Retain", None);
+    set["spec"].as_object_mut().into_iter().for_each(|spec| _ = spec.remove("replicas"));
+    script.prepare([set]);
+    parent.deploy(script, &[object("StatefulSet", &script.path("db"), json!({"spec": {"replicas": 2}}))]);
+    let added = script.id(CLAIM, "state-db-1");
+    script.expect_existence(&added, true);
+    script.stays(&added);
+    parent.withdraw(script);
+}
+
+/// A claim that a user has deleted does not keep its parent from deleting the workload that mounts it.
+fn terminating_claim(script: &mut Script) {
+    script.exclude_restore();
+    let parent = Parent::pick(script);
+    let [data] = claims(script, ["data"]);
+    let mut web = script.placed(workload("Deployment", "web", "web:1"));
+    web["spec"]["template"]["spec"]["volumes"] =
+        json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+    let objects = [data, web];
+    parent.deploy(script, &objects);
+    script.delete(&Id::of(&objects[0]));
+    parent.withdraw(script);
+    objects.iter().for_each(|object| script.expect_existence(&Id::of(object), false));
+}
+
+/// The latest retention policy of a StatefulSet decides about its claims.
+fn changed_retention(script: &mut Script) {
+    script.exclude_restore();
+    let mut policies = ["Delete", "Retain"];
+    script.dice.shuffle(&mut policies);
+    let (set, data) = (script.id("StatefulSet", "db"), script.id(CLAIM, "state-db-0"));
+    script.apply(database(script, policies[0], None));
+    script.expect_existence(&data, true);
+    script.patch(&set, json!({"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": policies[1]}}}));
+    script.recover();
+    script.delete(&set);
+    script.expect_existence(&data, policies[1] == "Retain");
+}
+
+/// A released volume stays with its tenant when the namespace of its former claim moves.
+fn released_volume(script: &mut Script) {
+    script.exclude_restore();
+    let mut disk = volume(script.name);
+    disk["metadata"]["labels"][TENANT] = script.name.into();
+    let data = claim_of(&script.second_path("data"), &disk);
+    script.prepare([disk.clone(), data.clone()]);
+    script.expect(&Id::of(&data), with_phase("Bound"));
+    script.delete(&Id::of(&data));
+    script.expect(&Id::of(&disk), with_phase("Released"));
+    script.give_away(&script.second_namespace());
+    script.expect(&Id::of(&disk), json!({"metadata": {"labels": {TENANT: script.name}}}));
+}
+
+fn with_phase(phase: &str) -> Value {
+    json!({"status": {"phase": phase}})
+}
