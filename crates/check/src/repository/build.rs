@@ -45,8 +45,8 @@ pub(super) struct Build {
     pub unevaluated: Vec<(Opaque, Vec<PathBuf>)>,
     /// The directories and the templates of the local charts that were rendered.
     pub charts: HashSet<PathBuf>,
-    /// Whether the fields of one object can be copied to another.
-    pub copies_fields: bool,
+    /// The files with an object whose fields can be copied to another.
+    pub copied_files: HashSet<PathBuf>,
     /// The Secrets whose values the objects may have copied.
     pub secrets: Vec<Value>,
 }
@@ -93,7 +93,7 @@ impl Build {
 
     /// Returns all that it reads, except the files that only define objects which are known.
     pub fn opaque_inputs(&self) -> Vec<&PathBuf> {
-        let plain = self.manifests.iter().filter(|_| !self.copies_fields).filter_map(plain_file);
+        let plain = self.manifests.iter().filter_map(plain_file).filter(|file| !self.copied_files.contains(file));
         let plain: HashSet<PathBuf> = plain.collect();
         let named = self.unevaluated.iter().flat_map(|(_, files)| files);
         self.read().filter(|file| !plain.contains(*file)).chain(named).collect()
@@ -137,7 +137,7 @@ impl Build {
         self.source_paths.extend(other.source_paths);
         self.unevaluated.extend(other.unevaluated);
         self.charts.extend(other.charts);
-        self.copies_fields |= other.copies_fields;
+        self.copied_files.extend(other.copied_files);
         self.secrets.extend(other.secrets);
     }
 

@@ -32,7 +32,6 @@ pub(super) fn program() -> Option<PathBuf> {
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
 pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
     let mut build = Build { covered: plan.inputs.clone(), secrets: plan.copied_secrets(), ..Build::default() };
-    build.copies_fields = plan.copies_fields() || plan.lacks_transformer;
     if !plan.errors.is_empty() {
         return Build { findings: plan.errors.clone(), ..build };
     }
@@ -59,6 +58,9 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                     bases.take(&mut manifest).unwrap_or_else(|| Fragment { value: Value::Null, place: place.clone() });
                 manifest.relocate(place, Origin::Kustomize { base, layers: layers.clone() });
                 build.manifests.push(Manifest { versions: Vec::new(), ..rendered.restore(manifest) });
+            }
+            if context.sources.reviews {
+                build.copied_files = plan.copied_files(&build.manifests);
             }
             for encrypted in build.manifests.extract_if(.., |manifest| crate::unknown::is_encrypted(manifest.kind())) {
                 build.unevaluated.push((Opaque::Values, Vec::new()));

@@ -3,7 +3,8 @@
 //! kustomize has no option that forbids remote bases. It therefore gets edited copies of the kustomizations, without
 //! the entries that need the network or a plugin, and links to the files that they name.
 
-use super::fields::{given, list, merge, text};
+use super::build::plain_file;
+use super::fields::{given, list, merge, nodes, text};
 use super::flux;
 use super::inflation::Inflation;
 use super::paths::{self, Names};
@@ -12,7 +13,7 @@ use crate::finding::{Finding, Severity};
 use crate::input::files::KUSTOMIZATIONS;
 use crate::input::origin::{Layers, Patch};
 use crate::input::place::{Fragment, Place};
-use crate::input::{file, type_of};
+use crate::input::{Manifest, file, type_of};
 use crate::secrets;
 use object::{Map, Value, map, yaml};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -52,9 +53,49 @@ pub(super) struct Plan {
 
 impl Plan {
     /// Returns whether the build can copy the fields of one object to another.
-    pub fn copies_fields(&self) -> bool {
+    fn copies_fields(&self) -> bool {
         let copies = |it: &Value| ["replacements", "vars", "transformers"].iter().any(|key| it.get(key).is_some());
         self.kustomizations.values().any(copies)
+    }
+
+    /// Returns the canonical files with an object whose fields the build can copy to another. `built` is its output.
+    pub fn copied_files(&self, built: &[Manifest]) -> HashSet<PathBuf> {
+        let Some(sources) = self.copy_sources() else { return self.inputs.clone() };
+        if sources.is_empty() {
+            return HashSet::new();
+        }
+        let is_source = |object: &Value| {
+            // A source can have any name between the written and the built one, which prefixes and suffixes extend.
+            let selects = |source: &Value| {
+                ["", type_of(object).2].contains(&text(source, &["kind"]))
+                    && given(source, &["name"]).is_none_or(|name| name.contains(object.name()))
+            };
+            !object.name().is_empty() && sources.iter().any(selects)
+        };
+        // The output lacks a source that is marked as local configuration, and a patch can rename a source.
+        let has_source =
+            |file: &&PathBuf| documents(file).iter().any(|it| nodes(it, |_, _| false).any(|(_, it)| is_source(it)));
+        let written = self.files.iter().filter(has_source).map(paths::canonical);
+        written.chain(built.iter().filter(|it| is_source(&it.value)).filter_map(plain_file)).collect()
+    }
+
+    /// Returns the selectors of the objects that replacements and variables read, or `None` if any object may be read.
+    fn copy_sources(&self) -> Option<Vec<Value>> {
+        if self.lacks_transformer || self.kustomizations.values().any(|it| it.get("transformers").is_some()) {
+            return None;
+        }
+        let mut sources = Vec::new();
+        for (directory, kustomization) in &self.kustomizations {
+            for entry in list(kustomization, &["replacements"]).iter().chain(list(kustomization, &["vars"])) {
+                let file = given(entry, &["path"]).map(|path| documents(&paths::clean(&directory.join(path))));
+                for document in file.unwrap_or_else(|| vec![entry.clone()]) {
+                    for rule in document.as_array().unwrap_or(std::slice::from_ref(&document)) {
+                        sources.push(rule.get("source").or(rule.get("objref"))?.clone());
+                    }
+                }
+            }
+        }
+        Some(sources)
     }
 
     /// Returns the Secrets among the inputs, if the build can copy their values to other objects. Its output may lack them.
@@ -98,6 +139,12 @@ impl Plan {
         }
         values
     }
+}
+
+/// Returns the documents of a YAML file, or none if it cannot be read.
+fn documents(file: &Path) -> Vec<Value> {
+    let content = if file.is_file() { std::fs::read(file).unwrap_or_default() } else { Vec::new() };
+    yaml::parse_all(&content).unwrap_or_default().into_iter().map(|(document, _)| document).collect()
 }
 
 /// Returns the kustomization file of a directory.

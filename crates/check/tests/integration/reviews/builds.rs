@@ -315,3 +315,23 @@ fn a_sentence_in_an_application_may_be_an_instruction() {
         assert_eq!(severities(&report, "a valid label"), ["error"], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn only_the_source_of_a_replacement_affects_unknown_objects() {
+    let rule = "{source: {kind: ConfigMap, name: settings, fieldPath: data.a}, targets: [{select: {kind: Other}}]}";
+    let marked = "settings, annotations: {config.kubernetes.io/local-config: 'true'}";
+    let source = format!("{}data: {{a: one}}\n---\n{CLAIM}", CONFIG_MAP.replace("settings", marked));
+    for entry in [rule, "{path: rule.yaml}"] {
+        let kustomization = format!("resources: [job.yaml, a.yaml, https://git.example/a]\nreplacements: [{entry}]");
+        let files = [
+            ("shop.yaml", APPLICATION),
+            ("apps/kustomization.yaml", &kustomization),
+            ("apps/rule.yaml", rule),
+            ("apps/job.yaml", JOB),
+            ("apps/a.yaml", &source),
+        ];
+        expect(&review(&files, &[("apps/job.yaml", &JOB.replace("web:1", "web:2"))]), "not compared", false);
+        expect(&review(&files, &[("apps/a.yaml", &source.replace("one", "two"))]), "not compared", true);
+    }
+}
