@@ -207,17 +207,35 @@ fn may_succeed(before: &Entry, after: &Entry, new: Revision) -> bool {
     }
 }
 
-/// Returns the files of the new roots that the previous revision deployed as a part of something else. A bootstrap
-/// applies its own root, so that is still deployed.
+/// Returns the files of the new roots that the previous revision applied as a part of something else. A bootstrap
+/// applies its own root, so that is still deployed. Something outside the repository may apply a leftover, so a leftover is
+/// dropped if another one stops including it, or if a new kustomization beside or above it omits it.
 fn dropped_roots<'a>(old: Revision<'a>, new: Revision<'a>) -> HashSet<&'a Path> {
     let known: HashSet<&Path> = old.deployers.iter().filter_map(|deployer| deployer.root_file.as_deref()).collect();
+    let [before, after] = [old, new].map(kustomizations);
+    let added = Vec::from_iter(after.difference(&before).filter_map(|file| file.parent()));
     let dropped = |root: &'a Arc<Deployer>| {
-        let file = root.root_file.as_deref().filter(|file| !known.contains(file) && !root.is_unreached())?;
-        let included = |other: &Arc<Deployer>| other.has_read(file) && other.name != root.name && !other.is_unreached();
+        let file = root.root_file.as_deref()?;
+        if known.contains(file) {
+            return (root.is_unreached() && added.iter().any(|directory| file.starts_with(directory))).then_some(file);
+        }
+        let included = |other: &Arc<Deployer>| {
+            // Without its kustomization, a directory is still applied as a whole.
+            let remains = || root.is_unreached() && other.root_file.as_deref().is_some_and(|it| after.contains(it));
+            other.is_unreached() == root.is_unreached()
+                && other.has_read(file)
+                && (other.name != root.name || remains())
+        };
         let applies = |other: &Arc<Deployer>| other.parent.is_some() && other.has_read(file);
         (old.deployers.iter().any(included) && !new.deployers.iter().any(applies)).then_some(file)
     };
     new.deployers.iter().filter_map(dropped).collect()
+}
+
+/// Returns the kustomization files that the builds of a revision have read.
+fn kustomizations(revision: Revision<'_>) -> HashSet<&Path> {
+    let read = revision.deployers.iter().flat_map(|deployer| &deployer.files).map(PathBuf::as_path);
+    read.filter(|file| KUSTOMIZATIONS.iter().any(|name| file.ends_with(name))).collect()
 }
 
 /// Returns whether a deployer is an Application whose destination is another cluster than its own.

@@ -184,7 +184,7 @@ impl<'a> Comparison<'a, '_> {
         let paired = (0..review.new.entries.len()).filter_map(|position| review.previous(position));
         let surviving: HashSet<_> = paired.map(location).collect();
         let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
-        let added = Vec::from_iter(added.map(|(_, entry)| entry));
+        let added = Vec::from_iter(added.map(|(_, entry)| entry).filter(|it| !review.pairing.is_dropped(it.deployer)));
         for (_, entry) in review.pairing.removed(review.old) {
             let Entry { manifest, deployer, .. } = *entry;
             let site = review.pairing.site(deployer);
@@ -293,6 +293,8 @@ impl<'a> Comparison<'a, '_> {
             self.containers.push((site, manifest));
         }
         let loses_data = matches!(loss, Some(Loss::Data(_)));
+        // The edit of a leftover matters only if something outside the repository applies it and data is at risk.
+        let is_listed = !deployer.is_unreached() || loses_data || settings.reviews && loss.is_some();
         match loss.filter(|_| is_reported) {
             Some(Loss::Data(sentence)) => {
                 let mut message = match site {
@@ -307,12 +309,11 @@ impl<'a> Comparison<'a, '_> {
                 let finding = manifest.finding(Diagnostic::new(severity, "", message));
                 self.effects.warn(&site.name, manifest.qualified_name(), finding);
             }
-            Some(_) if deployer.is_unused() => {}
             Some(Loss::Unknown) => self.report_uncompared(uncompared::of_controller(entry, site)),
             Some(Loss::Unproven(field)) => self.report_uncompared(uncompared::of_field(entry, site, &field)),
             None => {}
         }
-        if !deployer.is_unreached() || loses_data {
+        if is_listed {
             self.effects.changes.push(Change {
                 cluster: site.name.clone(),
                 deployer: deployer.name.clone(),
