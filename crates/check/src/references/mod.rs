@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 const CLAIM: &str = "PersistentVolumeClaim";
 
 /// The kind, the namespace and the name of an object.
-type Name<'a> = [&'a str; 3];
+pub(crate) type Name<'a> = [&'a str; 3];
 
 /// Returns the diagnostics with the positions of their entries.
 pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Settings) -> Vec<(usize, Diagnostic)> {

@@ -38,7 +38,7 @@ pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
 pub(crate) use paths::{Names, shared_depth};
 pub use pull::{PullError, PullOptions, Pulled, pull};
-pub(crate) use references::{data, is_filled_by_controller};
+pub(crate) use references::{data, is_filled_by_controller, is_stub};
 pub(crate) use sources::deploying_tool;
 pub use variables::is_variable_name;
 
@@ -277,7 +277,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         let deployed =
             input.manifests.iter().chain(&skipped).filter(|it| !it.deployers.iter().all(|it| it.is_unused()));
         read.extend(deployed.filter_map(build::plain_file));
-        files = snapshot::take(&context, &read);
+        files = snapshot::take(&context, &read, &deployers);
     }
     Inventory { input, coverage, deployers, removed, skipped, secrets: build.secrets, files }
 }

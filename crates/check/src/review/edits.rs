@@ -1,10 +1,11 @@
 //! The files and the objects that differ between two revisions, including those whose unknown values differ.
 
+use super::derivation::{self, Derivation};
 use super::diff;
 use crate::input::{is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
-use crate::references;
+use crate::references::{self, Name};
 use crate::repository::deploying_tool;
 use crate::repository::fields::{nodes, spec_of};
 use object::Value;
@@ -28,8 +29,11 @@ pub(crate) struct Edits<'a> {
 
 /// Some changed fields of an object.
 pub(super) struct Edit<'a> {
+    /// The name by which others refer to the object.
+    pub name: Name<'a>,
+    /// The object, or the one from which it is derived.
     pub entry: Entry<'a>,
-    site: &'a Site,
+    pub site: &'a Site,
     pub fields: BTreeSet<String>,
     pub kind: EditKind,
 }
@@ -41,6 +45,8 @@ pub(super) enum EditKind {
     Update,
     /// The values of the fields are unknown, so no build shows the effect of their change.
     Hidden,
+    /// A controller may derive the object from an edited one.
+    Derived,
 }
 
 impl<'a> Edits<'a> {
@@ -52,11 +58,15 @@ impl<'a> Edits<'a> {
         let mut pending = Vec::new();
         for (position, entry) in new.entries.iter().enumerate() {
             let (site, object) = (&entry.deployer.site, &entry.manifest.value);
-            let Some(previous) = pairing.previous[position].map(|previous| &old.entries[previous].manifest.value)
-            else {
+            let Some(before) = pairing.previous[position].map(|previous| &old.entries[previous]) else {
                 edits.add(entry, site, ["kind".to_owned()].into(), EditKind::Addition);
                 continue;
             };
+            // An object that requests a Secret can rename it.
+            if references::name(before.manifest)[2] != references::name(entry.manifest)[2] {
+                edits.add(before, site, ["kind".to_owned()].into(), EditKind::Removal);
+            }
+            let previous = &before.manifest.value;
             edits.add(entry, site, changed_fields(previous, object), EditKind::Update);
             let [old, new] = [previous, object].map(crate::unknown::lines_of);
             let hidden = old.symmetric_difference(&new).map(|(field, _)| field.clone());
@@ -64,7 +74,7 @@ impl<'a> Edits<'a> {
             pending.extend(new.into_iter().map(|line| (entry, Some(line))));
             pending.extend(type_of(object).0.starts_with("source.").then_some((entry, None)));
         }
-        edits.propagate(pending);
+        edits.propagate(pending, derivation::find(old, new, pairing));
         edits
     }
 
@@ -98,28 +108,48 @@ impl<'a> Edits<'a> {
     }
 
     fn add(&mut self, entry: &Entry<'a>, site: &'a Site, fields: BTreeSet<String>, kind: EditKind) {
-        if !fields.is_empty() {
-            let [object_kind, ..] = references::name(entry.manifest);
-            self.objects.entry(object_kind).or_default().push(Edit { entry: *entry, site, fields, kind });
+        self.insert(Edit { name: references::name(entry.manifest), entry: *entry, site, fields, kind });
+    }
+
+    fn insert(&mut self, edit: Edit<'a>) {
+        if !edit.fields.is_empty() {
+            self.objects.entry(edit.name[0]).or_default().push(edit);
         }
     }
 
-    /// Adds the lines with a variable whose definition is edited, and the sources that refer to an edited one. Each can
-    /// be the input of another.
-    fn propagate(&mut self, mut pending: Vec<(&Entry<'a>, Option<(String, String)>)>) {
+    /// Returns the further edits of the objects that controllers derive from the edited ones.
+    fn derive(&self, derivations: &mut [Derivation<'a>]) -> Vec<Edit<'a>> {
+        let mut by_name: HashMap<&str, Vec<&Edit>> = HashMap::new();
+        self.objects.values().flatten().for_each(|edit| by_name.entry(edit.name[2]).or_default().push(edit));
+        let edits = derivations.iter_mut().map(|derivation| {
+            let Derivation { name, site, origin, .. } = *derivation;
+            Edit { name, entry: origin, site, fields: derivation.take_fields(&by_name), kind: EditKind::Derived }
+        });
+        edits.filter(|edit| !edit.fields.is_empty()).collect()
+    }
+
+    /// Adds the lines with a variable whose definition is edited, the sources that refer to an edited one, and the derived
+    /// objects. Each can be the input of another.
+    fn propagate(
+        &mut self,
+        mut pending: Vec<(&Entry<'a>, Option<(String, String)>)>,
+        mut derivations: Vec<Derivation<'a>>,
+    ) {
         loop {
             let is_edited = |(entry, line): &mut (&Entry<'a>, Option<(String, String)>)| match line {
                 Some((_, text)) => self.redefines(entry.deployer, &entry.manifest.unknowns.restore(text)),
                 None => {
                     let used = self.used_by(&entry.manifest.value, &entry.deployer.site);
                     // Credentials do not change the content of a source.
-                    used.iter().any(|edit| references::name(edit.entry.manifest)[0] != "Secret")
+                    used.iter().any(|edit| edit.name[0] != "Secret")
                 }
             };
             let edited: Vec<_> = pending.extract_if(.., is_edited).collect();
-            if edited.is_empty() {
+            let derived = self.derive(&mut derivations);
+            if edited.is_empty() && derived.is_empty() {
                 return;
             }
+            derived.into_iter().for_each(|edit| self.insert(edit));
             for (entry, line) in edited {
                 let kind = if line.is_some() { EditKind::Hidden } else { EditKind::Update };
                 let field = line.map_or_else(|| "spec".to_owned(), |(field, _)| field);
@@ -157,14 +187,19 @@ impl<'a> Edits<'a> {
     /// Labels matter only to a reference without a name, which may select by them.
     fn named(&self, [kind, namespace, name]: [&str; 3], site: &Site) -> std::vec::IntoIter<&Edit<'a>> {
         let is_meant = |edit: &&Edit| {
-            let [_, own_namespace, own_name] = references::name(edit.entry.manifest);
+            let [_, own_namespace, own_name] = edit.name;
             let is_label = |field: &String| field.starts_with("metadata.labels");
             (name.is_empty() || name == own_name && !edit.fields.iter().all(is_label))
                 && (namespace.is_empty() || own_namespace.is_empty() || namespace == own_namespace)
-                && (edit.site == site || !edit.site.is_cluster || !site.is_cluster)
+                && shares_objects(site, edit.site)
         };
         Vec::from_iter(self.objects.get(kind).into_iter().flatten().filter(is_meant)).into_iter()
     }
+}
+
+/// Returns whether the objects of two sites may be in one cluster.
+pub(super) fn shares_objects(site: &Site, other: &Site) -> bool {
+    site == other || !site.is_cluster || !other.is_cluster
 }
 
 /// Returns the files that are added, changed or deleted, with their previous and their current state.

@@ -184,7 +184,7 @@ pub(super) fn may_own_data(object: &Value) -> bool {
 }
 
 /// Returns whether an object is a custom resource whose operator may hold data for it.
-fn has_operator_data(object: &Value) -> bool {
+pub(super) fn has_operator_data(object: &Value) -> bool {
     has_unknown_controller(object) && may_own_data(object) || has_operator_storage(object)
 }
 
@@ -199,7 +199,7 @@ fn deletes_remote_secrets(object: &Value) -> bool {
 }
 
 /// Returns whether an object is a custom resource whose objects are neither built nor rendered here.
-fn has_unknown_controller(object: &Value) -> bool {
+pub(super) fn has_unknown_controller(object: &Value) -> bool {
     is_namespaced(object).is_none() && deploying_tool(object).is_none() && !platform::is_application(object)
 }
 

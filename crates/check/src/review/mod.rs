@@ -2,12 +2,13 @@
 
 mod base;
 mod comparison;
+mod derivation;
 pub(crate) mod diff;
 mod edits;
 mod fate;
 mod generators;
 mod handover;
-mod harmless;
+pub(crate) mod harmless;
 pub(crate) mod loss;
 mod obstacles;
 mod project;

@@ -5,7 +5,7 @@
 
 use super::edits::{Edit, EditKind, Edits, changed_fields};
 use super::fate::{Fate, Successors};
-use super::{Review, generators, key, loss};
+use super::{Review, generators, harmless, key, loss};
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, type_of};
 use crate::inventory::pairing::Revision;
@@ -61,29 +61,28 @@ type Reason = (Severity, String);
 /// Returns everything that was not compared. A name can occur twice, and then its first and most severe reason counts.
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
     let mut found = of_namesakes(review);
-    for old in review.old.deployers.iter().filter(|deployer| !deployer.is_unused()) {
+    // Something outside the repository may apply a leftover, so the edits of its files count. Putting it to use is no edit.
+    let is_relevant = |it: &&Arc<Deployer>| !it.is_unused() || edits.files.iter().any(|(file, _)| reads(it, file));
+    for old in review.old.deployers.iter().filter(is_relevant) {
         let current = successors.of(old).filter(|new| new.name == old.name).unwrap_or(old);
         found.extend(
             of_previous(review, successors, edits, old).map(|reason| about(current, review.pairing.site(old), reason)),
         );
     }
-    for new in review.new.deployers {
-        let reason = if new.is_unused() {
-            of_leftover(edits, new)
-        } else {
-            of_current(successors, edits, new).or_else(|| of_approximation(review, new))
-        };
+    for new in review.new.deployers.iter().filter(is_relevant) {
+        let reason = of_current(successors, edits, new).or_else(|| of_approximation(review, new));
         found.extend(reason.map(|reason| about(new, &new.site, reason)));
     }
     found.extend(of_values(successors, edits));
     found.extend(of_settings(review, successors));
-    let entries = review.new.entries.iter().filter(|entry| !entry.deployer.is_unused());
-    let controllers: Vec<&Entry> = entries.filter(|entry| loss::may_create_data(&entry.manifest.value)).collect();
+    let mut controllers =
+        Vec::from_iter(review.new.entries.iter().filter(|it| loss::may_create_data(&it.manifest.value)));
     for entry in &controllers {
         if !edits.used_by(&entry.manifest.value, &entry.deployer.site).is_empty() {
             found.push(of_controller(entry, &entry.deployer.site));
         }
     }
+    controllers.retain(|entry| !entry.deployer.is_unused());
     found.extend(of_files(review, successors, edits, &controllers));
     found.sort_by_key(|uncompared| uncompared.finding.severity == Severity::Note);
     found
@@ -153,6 +152,8 @@ fn of_previous<'a>(
         return Some((Severity::Warning, reason.to_owned()));
     }
     if successors.is_affected(old) {
+        // Even without pruning, the update of an unknown object can delete data, as that of an ApplicationSet does.
+        let may_delete = may_delete || old.extent == Extent::Failed && !is_only_tuned(old, new, edits);
         return Some(affecting(old.opaque.first()?.description(), may_delete));
     }
     if old.opaque.contains(&Opaque::Clusters) && !generators::only_adds(&old.object, &new.object) {
@@ -164,6 +165,17 @@ fn of_previous<'a>(
         return Some((Severity::Warning, reason.to_owned()));
     }
     old.is_repointed_by(new).then(|| affecting("the URL, the revision or the files of its source", may_delete))
+}
+
+/// Returns whether the edits of a deployer and of its inputs change only fields that are harmless with any value.
+fn is_only_tuned(old: &Deployer, new: &Deployer, edits: &Edits) -> bool {
+    let is_tuned = |states: &[&FileState]| match states {
+        [before, after] => before.essence.is_some() && before.essence == after.essence,
+        _ => false,
+    };
+    harmless::essence(spec_of(&old.object)) == harmless::essence(spec_of(&new.object))
+        && edits.files.iter().all(|(file, states)| !reads(old, file) || is_tuned(states))
+        && edits.used_by(&old.object, old.home()).is_empty()
 }
 
 /// Returns whether a removed deployer may do more with the new files than prune the objects that its build lacks.
@@ -181,10 +193,9 @@ fn has_unknown_effect<'a>(
     let inputs = references::inputs("", spec_of(&old.object), old.object.namespace());
     let changes_input = |edit: &&Edit<'a>| {
         let Entry { manifest, deployer, .. } = edit.entry;
-        let [_, _, name] = references::name(manifest);
-        let is_optional = inputs.iter().any(|input| input.is_optional && input.target[2] == name);
+        let is_optional = inputs.iter().any(|input| input.is_optional && input.target[2] == edit.name[2]);
         match edit.kind {
-            EditKind::Update | EditKind::Hidden => true,
+            EditKind::Update | EditKind::Hidden | EditKind::Derived => true,
             // Without a required input, the deployer applies nothing.
             EditKind::Addition => is_optional,
             EditKind::Removal => is_optional && successors.fate(deployer, &manifest.value, false) != Fate::Orphaned,
@@ -229,7 +240,7 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
         // A release is rendered with placeholders for unknown values and for those of Secrets.
         let used = if new.tool == Tool::Helm { edits.used_by(&new.object, new.home()) } else { Vec::new() };
         let is_hidden =
-            used.iter().any(|it| it.kind == EditKind::Hidden || references::name(it.entry.manifest)[0] == "Secret");
+            used.iter().any(|it| matches!(it.kind, EditKind::Hidden | EditKind::Derived) || it.name[0] == "Secret");
         return (is_hidden && has_predecessor).then(|| affecting(Opaque::Values.description(), true));
     }
     let kind = *new.opaque.first()?;
@@ -242,12 +253,6 @@ fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer)
     let may_remove = has_predecessor && (new.extent == Extent::Failed || is_altered);
     (may_remove || !kind.alters_known_objects())
         .then(|| affecting(kind.description(), may_remove && successors.may_delete(&new.name)))
-}
-
-/// Returns why the edit of a root that nothing is known to deploy was not even validated.
-fn of_leftover(edits: &Edits, root: &Deployer) -> Option<Reason> {
-    let kind = root.opaque.first().filter(|_| root.extent != Extent::Whole)?;
-    edits.files.iter().any(|(file, _)| reads(root, file)).then(|| affecting(kind.description(), false))
 }
 
 /// Returns why a deployer may send other objects than the changed ones that were validated, if coverage is required.
@@ -342,7 +347,7 @@ fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Unco
         found.extend(of_transition(review, successors, new).map(|reason| about(new, &new.site, reason)));
     }
     for (position, entry) in review.new.entries.iter().enumerate() {
-        let Some(before) = review.previous(position).filter(|_| !entry.deployer.is_unused()) else { continue };
+        let Some(before) = review.previous(position) else { continue };
         let is_skipped = |entry: &Entry| entry.deployer.request(entry.manifest).update == Update::Skip;
         let reason = if is_skipped(before) && !is_skipped(entry) && !before.manifest.is_chart_crd {
             Some("its deployer starts to update it, and the cluster may have any earlier version".to_owned())
@@ -377,7 +382,7 @@ fn of_transition(review: &Review, successors: &Successors, new: &Deployer) -> Op
 /// Returns the objects in which an unknown value changes, if data depends on that value.
 fn of_values<'a>(successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
     let mut found = Vec::new();
-    for edit in edits.hidden().filter(|edit| !edit.entry.deployer.is_unused()) {
+    for edit in edits.hidden() {
         let Entry { manifest, deployer, .. } = edit.entry;
         let deploys = successors.may_delete(&manifest.qualified_name());
         let is_forced = deployer.request(manifest).update == Update::Force;
@@ -502,7 +507,7 @@ fn affecting(description: &str, may_delete: bool) -> Reason {
 }
 
 fn about<'a>(deployer: &Deployer, site: &'a Site, (severity, mut reason): Reason) -> Uncompared<'a> {
-    reason.extend(deployer.is_unreached().then_some("; no root is known to deploy it"));
+    reason.push_str(unreached_suffix(deployer));
     let finding = match &deployer.place {
         Some(place) => place.finding(severity, reason),
         None => Finding::in_file(severity, &deployer.name, 0, reason),
@@ -518,6 +523,16 @@ fn about_file<'a>(FileState { name, .. }: &FileState, site: &'a Site, (severity,
     }
 }
 
-fn about_object<'a>(Entry { manifest, .. }: &Entry, site: &'a Site, (severity, reason): Reason) -> Uncompared<'a> {
-    Uncompared { name: manifest.qualified_name(), site, finding: manifest.place.finding(severity, reason) }
+fn about_object<'a>(
+    Entry { manifest, deployer, .. }: &Entry,
+    site: &'a Site,
+    (severity, reason): Reason,
+) -> Uncompared<'a> {
+    let finding = manifest.place.finding(severity, reason + unreached_suffix(deployer));
+    Uncompared { name: manifest.qualified_name(), site, finding }
+}
+
+/// Returns the end of a message about a leftover.
+pub(super) fn unreached_suffix(deployer: &Deployer) -> &'static str {
+    if deployer.is_unreached() { "; no root is known to deploy it" } else { "" }
 }

@@ -105,7 +105,8 @@ fn changes_of<'c>(changes: &'c [Change], site: &'c Site, name: String) -> impl I
 }
 
 fn warning(review: &Review, workload: &Entry, site: &Site, volume: &str, subject: &str) -> Finding {
-    let message = format!("its data is left behind in the {volume}, so {subject} starts with empty volumes");
+    let doubt = super::uncompared::unreached_suffix(workload.deployer);
+    let message = format!("its data is left behind in the {volume}, so {subject} starts with empty volumes{doubt}");
     let severity =
         if is_accepted(review.settings, workload.manifest, site) { Severity::Note } else { Severity::Warning };
     workload.manifest.finding(Diagnostic::new(severity, "", message))
@@ -188,9 +189,6 @@ fn has_mount(mounts: &[Mount], claim: &Claim) -> bool {
 impl<'a> Volumes<'a> {
     fn of(review: &Review<'a>, entry: &Entry<'a>) -> Self {
         let mut found = Volumes::default();
-        if entry.deployer.is_unreached() {
-            return found;
-        }
         let object = &entry.manifest.value;
         let claim = |name: &str| (review.identity(entry)[2], name.to_owned());
         if entry.manifest.kind() == "PersistentVolumeClaim" {

@@ -3,10 +3,12 @@
 mod builds;
 mod coverage;
 mod deletions;
+mod derivations;
 mod generators;
 mod handovers;
 mod hooks;
 mod interim;
+mod leftovers;
 mod marks;
 mod masking;
 mod obstacles;

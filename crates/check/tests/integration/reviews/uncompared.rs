@@ -416,3 +416,33 @@ fn a_harmless_change_does_not_interfere_with_a_later_base() {
         assert_eq!(check::internal::may_interfere(&sources, &previous, &current, &later), interferes, "{edits:?}");
     }
 }
+
+#[test]
+fn an_unrendered_chart_can_delete_data_without_pruning() {
+    let passive = REMOTE.replace("prune: true", "");
+    for values in [
+        "valuesObject: {apps: [one], image: {tag: old}}",
+        "values: '{apps: [one], image: {tag: old}}'",
+        "parameters: [{name: apps, value: one}, {name: image.tag, value: old}]",
+    ] {
+        let application = passive.replace("chart: db", &format!("chart: db, helm: {{{values}}}"));
+        for (from, severity) in [("one", "warning"), ("old", "note")] {
+            let report = review(&[("a.yaml", &application)], &[("a.yaml", &application.replace(from, "new"))]);
+            assert_eq!(severities(&report, "not compared"), [severity], "{values} {from}: {report}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_values_file_of_an_unrendered_chart_can_delete_data_without_pruning() {
+    let application = APPLICATION.replace("prune: true", "").replace("path: apps", "path: chart");
+    let chart =
+        CHART.1.replace('}', ", dependencies: [{name: a, version: 1.0.0, repository: 'https://charts.example'}]}");
+    let values = "a: {apps: [one], image: {tag: old}}";
+    let files = [("a.yaml", &*application), (CHART.0, &chart), ("chart/values.yaml", values)];
+    for (from, severity) in [("one", "warning"), ("old", "note")] {
+        let report = review(&files, &[("chart/values.yaml", &values.replace(from, "new"))]);
+        assert_eq!(severities(&report, "not compared"), [severity], "{from}: {report}");
+    }
+}

@@ -1,0 +1,72 @@
+//! The files that no root is known to deploy, but that something outside the repository may apply.
+
+use super::*;
+
+const TOPIC: &str = "{apiVersion: kafka.example/v1, kind: Topic, metadata: {name: orders}, spec: {ensure: present}}";
+const UNREACHED: &str = "no root is known to deploy it";
+
+/// Returns the severities of the findings about leftovers, in a repository whose Application deploys another directory.
+fn review_leftovers(files: &Files, edits: &Files) -> Vec<String> {
+    let deployed = [("argo/shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)];
+    let report = review(&[&deployed, files].concat(), edits);
+    let mut found = severities(&report, UNREACHED);
+    found.retain(|severity| severity != "note");
+    found.dedup();
+    found
+}
+
+#[test]
+fn a_leftover_gets_the_warnings_about_data() {
+    let encrypted = format!("{}sops: {{mac: x}}", CLAIM.replace("data", "'ENC[AES256_GCM,data:one]'"));
+    let mounting = JOB.replace(
+        "'web:1'}]",
+        "'web:1', volumeMounts: [{name: d, mountPath: /d}]}], volumes: [{name: d, persistentVolumeClaim: {claimName: one}}]",
+    );
+    let mounting = mounting.replace("batch/v1", "argoproj.io/v1alpha1").replace("kind: Job", "kind: Rollout");
+    for (old, [from, to], warns) in [
+        (TOPIC, [TOPIC, CONFIG_MAP], true),
+        (TOPIC, ["present", "absent"], true),
+        (TOPIC, ["metadata: {", "metadata: {labels: {a: b}, "], false),
+        (&encrypted, ["one", "two"], true),
+        (&mounting, ["one", "two"], true),
+        (&mounting, ["web:1", "web:2"], false),
+    ] {
+        let found = review_leftovers(&[("kafka/a.yaml", old)], &[("kafka/a.yaml", &old.replace(from, to))]);
+        assert_eq!(found, Vec::from_iter(warns.then_some("warning")), "{old} {to}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_leftover_can_leave_its_kustomization() {
+    let file = "kafka/kustomization.yaml";
+    let objects = [
+        ("kafka/topic.yaml", TOPIC),
+        ("kafka/settings.yaml", CONFIG_MAP),
+        ("kafka/db/kustomization.yaml", "resources: [claim.yaml]"),
+        ("kafka/db/claim.yaml", CLAIM),
+    ];
+    let listed = [&objects[..], &[(file, "resources: [topic.yaml, settings.yaml, db]")]].concat();
+    for (resources, warns) in
+        [("settings.yaml, db", true), ("topic.yaml, settings.yaml", true), ("topic.yaml, db", false)]
+    {
+        for files in [&objects[..], &listed] {
+            let found = review_leftovers(files, &[(file, &format!("resources: [{resources}]"))]);
+            assert_eq!(found, Vec::from_iter(warns.then_some("warning")), "{resources} {files:?}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_unknown_objects_of_a_leftover_may_hold_data() {
+    let file = "kafka/kustomization.yaml";
+    let kustomization = "resources: [a.yaml, 'https://git.example/base?ref=one']";
+    let files = [(file, kustomization), ("kafka/a.yaml", CONFIG_MAP)];
+    let deployed = [("argo/shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)];
+    let report = review(&[&deployed[..], &files].concat(), &[(file, &kustomization.replace("one", "two"))]);
+    assert_eq!(severities(&report, "can delete objects"), ["warning"], "{report}");
+    let enabled = [("argo/kafka.yaml", &*APPLICATION.replace("shop", "kafka").replace("apps", "kafka"))];
+    let report = review(&[&deployed[..], &files].concat(), &enabled);
+    assert_eq!(severities(&report, "not compared"), ["note"], "{report}");
+}
