@@ -5,7 +5,7 @@ use crate::evidence::is_setback;
 use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within};
 use kinds::quantity::Quantity;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The kinds that operators keep on purpose, because they hold data or a record of past work.
 const RETAINED: [&str; 6] =
@@ -109,14 +109,25 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
     let is_edit = !actions.last().is_some_and(|action| matches!(action.step, Step::Delete(_)));
-    let reports_problem = differences.iter().any(is_setback);
-    let may_be_intended = |difference: &Symptom| may_be_intended(difference, state, is_edit, reports_problem);
-    // An operator may report that it cannot apply an edit to an immutable field.
-    let keeps_immutable = differences.iter().any(|difference| {
+    let objects = |is_selected: &dyn Fn(&Symptom) -> bool| {
+        Vec::from_iter(differences.iter().filter(|it| is_selected(it)).filter_map(Symptom::object).cloned())
+    };
+    let failing = objects(&is_setback);
+    let may_be_intended = |difference: &Symptom| {
+        let is_reported = |object: &Id| failing.iter().any(|resource| may_concern(state, object, resource));
+        may_be_intended(difference, state, is_edit, difference.object().is_some_and(is_reported))
+    };
+    let immutable = objects(&|difference| {
         matches!(difference, Symptom::Field { field, .. } if is_within(field, "spec") && !is_within(field, "spec.template.metadata"))
             && may_be_intended(difference)
     });
     for difference in differences {
+        // An operator may report that it cannot apply an edit to the immutable field of a volume. It can replace a Job.
+        let explains = |cause: &Id, object: &Id| {
+            cause == object || cause.builtin_kind() != "Job" && may_concern(state, cause, object)
+        };
+        let keeps_immutable =
+            difference.object().is_some_and(|object| immutable.iter().any(|cause| explains(cause, object)));
         let is_in_spec = matches!(&difference, Symptom::Field { field, .. } if is_within(field, "spec"));
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
@@ -150,8 +161,18 @@ fn is_builtin_condition(difference: &Symptom) -> bool {
     matches!(difference, Symptom::Field { object, field, .. } if !object.builtin_kind().is_empty() && is_within(field, "status.conditions"))
 }
 
-/// Returns whether a correct operator can cause a difference. `reports_problem` is set if a custom resource is worse
-/// off than in a new cluster.
+/// Returns whether the state of `cause` can explain that of `object`: both belong to one custom resource, or `cause`
+/// belongs to none.
+fn may_concern(state: &Checkpoint, cause: &Id, object: &Id) -> bool {
+    let resources = state.objects.iter().map(|it| &it.id).filter(|id| id.builtin_kind().is_empty());
+    let families = resources.map(|id| &state.dependents(&[id].into()) | &[id].into());
+    let has = |family: &BTreeSet<&Id>, member: &Id| family.iter().any(|id| member.stands_for(id));
+    let families = Vec::from_iter(families.filter(|family| has(family, cause)));
+    families.is_empty() || families.iter().any(|family| has(family, object))
+}
+
+/// Returns whether a correct operator can cause a difference. `reports_problem` is set if the custom resource of its
+/// object is worse off than in a new cluster.
 fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, reports_problem: bool) -> bool {
     match difference {
         // An operator has to expand a claim, or to report that it does not. No claim can shrink.
@@ -262,6 +283,34 @@ mod tests {
             ];
             let found = super::classify(&steps("a1 a2"), &state, differences).wrong;
             assert_eq!(found.len(), wrong, "{name} {class} {phase} {size} {status}");
+        }
+    }
+
+    #[test]
+    fn only_a_volume_of_the_same_resource_explains_a_failed_phase() {
+        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
+        let resource =
+            |name: &str| reduce(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: {name}, uid: {name}}}}}"));
+        let difference = |object: &Object, field: &str, actual: &str| Symptom::Field {
+            object: object.id.clone(),
+            field: field.to_owned(),
+            actual: Some(format!("{actual:?}")),
+            expected: Some("\"Ready\"".to_owned()),
+        };
+        for (kind, owner, wrong) in
+            [("PersistentVolumeClaim", "a", 0), ("PersistentVolumeClaim", "b", 1), ("Job", "a", 1)]
+        {
+            let reference = format!("{{apiVersion: a.io/v1, kind: Db, name: {owner}, uid: {owner}}}");
+            let child = reduce(&format!(
+                "{{apiVersion: v1, kind: {kind}, metadata: {{name: c, ownerReferences: [{reference}]}}}}"
+            ));
+            let differences =
+                vec![difference(&child, "spec.fixed", "old"), difference(&resource("a"), "status.phase", "Failed")];
+            let state = Checkpoint {
+                objects: [resource("a"), resource("b"), child].map(Into::into).into(),
+                ..Checkpoint::default()
+            };
+            assert_eq!(super::classify(&steps("a1 a2"), &state, differences).wrong.len(), wrong, "{kind} of {owner}");
         }
     }
 

@@ -85,7 +85,11 @@ impl Transition<'_> {
     /// Returns whether a claim is missing that the references delete too, and that they have only as a leftover.
     fn lacks_leftover(&self, difference: &Symptom) -> bool {
         let Symptom::Count { object, actual, expected } = difference else { return false };
-        actual < expected && self.losses().may_be_leftover(object) && self.baseline.deletes(object, &self.steps)
+        // Whether the references were right to delete it is a question for the history oracle.
+        let is_gone = |id: &Id| self.after.objects.iter().all(|other| other.id != *id);
+        actual < expected
+            && Losses::new(self.before, self.after, is_gone).may_be_leftover(object)
+            && self.baseline.deletes(object, &self.steps)
     }
 
     /// Returns whether a fault can give a correct operator a reason to stop the Pods of a workload.

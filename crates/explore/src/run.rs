@@ -50,8 +50,7 @@ pub(crate) struct Runner<'a> {
     pub certificate: Option<Certificate>,
     /// Further environment variables of the operator.
     pub variables: Vec<(String, OsString)>,
-    /// The API groups of the other products that a project uses.
-    pub foreign_groups: BTreeSet<String>,
+    pub products: rig::Products,
     pub invariants: Arc<[Invariant]>,
     pub is_interrupted: &'a AtomicBool,
     pub runs: AtomicUsize,
@@ -573,7 +572,7 @@ impl Run<'_> {
         }
         self.check_user()?;
         let has_stepped = self.user.advance(&self.cluster)?;
-        rig::finish_deletions(&self.cluster, &self.runner.foreign_groups).await;
+        self.runner.products.finish_deletions(&self.cluster).await;
         tokio::time::sleep(TICK).await;
         if let Some(status) = self.operator.as_mut().and_then(Process::exit_status) {
             self.cluster.interceptor.state().journal.catch_up().map_err(|error| Error::Rig(error.into()))?;

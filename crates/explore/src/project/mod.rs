@@ -5,10 +5,11 @@ mod crds;
 mod manager;
 mod overlay;
 
-use crate::rig::Certificate;
+use crate::rig::{Certificate, Products};
 use crate::scenario::{self, Action, Manifest};
 use crate::{Error, Step, tool};
 use container::Container;
+use object::Value;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -29,7 +30,7 @@ const WATCHED: &str = "WATCH_NAMESPACE";
 pub(crate) struct Project {
     /// Its objects, except for the manager's Deployment and the kinds that other products define.
     pub setup: Action,
-    /// The API groups of the CRDs in its kustomizations.
+    /// The API groups of the CRDs in its kustomizations, and of the APIs in `PROJECT`.
     groups: BTreeSet<String>,
     deployment: Manifest,
     /// Warnings about the objects that do not come from the kustomizations.
@@ -93,11 +94,25 @@ pub(crate) fn take_further_samples(samples: &mut Vec<Action>) -> Vec<Action> {
 
 /// Checks that the working directory has a project.
 pub(crate) fn check() -> Result<(), Error> {
+    read_project_file().map(drop)
+}
+
+fn read_project_file() -> Result<Value, Error> {
     let path = Path::new("PROJECT");
     let remedy = "outside a kubebuilder or Operator SDK project, pass --operator and at least one step";
     let bytes = fs::read(path).map_err(|error| Error::input(path, format!("{error}; {remedy}")))?;
     let project = object::yaml::parse(&bytes).map_err(|error| Error::input(path, error))?;
-    project.get("version").map(drop).ok_or_else(|| Error::input(path, format!("it has no version; {remedy}")))
+    project.get("version").ok_or_else(|| Error::input(path, format!("it has no version; {remedy}")))?;
+    Ok(project)
+}
+
+/// Returns the groups of the APIs that a project file defines. Its resources without `api` are those of others.
+fn declared_groups(project: &Value) -> impl Iterator<Item = String> {
+    let resources = project.get("resources").and_then(Value::as_array).unwrap_or_default();
+    resources.iter().filter(|resource| resource.get("api").is_some()).map(|resource| {
+        let parts = ["group", "domain"].into_iter().filter_map(|key| resource.str_at(&[key]));
+        Vec::from_iter(parts.filter(|part| !part.is_empty())).join(".")
+    })
 }
 
 impl Project {
@@ -111,7 +126,8 @@ impl Project {
             }
         };
         let mut manifests = assemble(build)?;
-        let groups = groups(&manifests);
+        let mut groups = groups(&manifests);
+        groups.extend(declared_groups(&read_project_file()?));
         let mut warnings = Vec::new();
         let known: Vec<&Manifest> = manifests.iter().chain(others.iter().copied()).collect();
         for (path, crd) in crds::missing(Path::new("."), &known) {
@@ -148,13 +164,11 @@ impl Project {
         Ok(Project { setup, groups: BTreeSet::new(), deployment, warnings: Vec::new() })
     }
 
-    /// Returns the API groups of the other products in a setup. The project defines none of them, and no step uses them.
-    pub fn foreign_groups(&self, setup: &[Action], steps: &[Action]) -> BTreeSet<String> {
-        let mut foreign = &groups(setup.iter().flat_map(|action| &action.manifests)) - &self.groups;
-        for manifest in steps.iter().flat_map(|step| &step.manifests) {
-            foreign.remove(&manifest.id.group);
-        }
-        foreign
+    /// Returns the other products in a setup. The project defines none of their API groups, and no step uses them.
+    pub fn products(&self, setup: &[Action], steps: &[Action]) -> Products {
+        let mut own = self.groups.clone();
+        own.extend(steps.iter().flat_map(|step| &step.manifests).map(|manifest| manifest.id.group.clone()));
+        Products::new(&groups(setup.iter().flat_map(|action| &action.manifests)), own)
     }
 
     /// Writes the files of the manager's container to `directory`. If `command` is empty, it builds the manager there.
@@ -238,6 +252,13 @@ mod tests {
 ---
 {apiVersion: apps/v1, kind: Deployment, metadata: {name: db-controller-manager, namespace: system}}
 ";
+
+    #[test]
+    fn a_project_file_declares_the_groups_of_its_own_apis() {
+        let text = "resources: [{api: {}, group: a, domain: x.io}, {api: {}, domain: x.io}, {group: b, domain: y.io}]";
+        let project = object::yaml::parse(text.as_bytes()).unwrap();
+        assert_eq!(Vec::from_iter(declared_groups(&project)), ["a.x.io", "x.io"]);
+    }
 
     #[test]
     fn the_manager_is_taken_out_of_the_setup() {

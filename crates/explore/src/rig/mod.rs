@@ -15,7 +15,7 @@ pub(crate) use cluster::{Cluster, Template, service_account};
 pub(crate) use interceptor::Watches;
 pub(crate) use journal::{Activity, Line, Topic, Write};
 pub(crate) use process::{Load, Process, has_lost_election, last_lines};
-pub(crate) use products::finish_deletions;
+pub(crate) use products::Products;
 pub(crate) use rejections::Rejection;
 pub(crate) use user::{StepError, User, delete, perform};
 pub(crate) use webhooks::{Certificate, Endpoint, remove_ca_bundles};

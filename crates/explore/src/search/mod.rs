@@ -98,7 +98,7 @@ pub fn investigate(
     let project = checks.project.then(|| Project::open(&own)).transpose()?;
     // The user's setup comes first, because it may have the CRDs that the project's objects need.
     setup.extend(project.as_ref().map(|project| project.setup.clone()));
-    let foreign_groups = project.iter().flat_map(|project| project.foreign_groups(&setup, &actions)).collect();
+    let products = project.as_ref().map(|project| project.products(&setup, &actions)).unwrap_or_default();
     let certificate = (checks.webhooks || checks.project).then(|| Certificate::issue(&setup));
     let certificate = certificate.transpose().map_err(Error::Rig)?;
     let mut completed = scenario.clone();
@@ -134,7 +134,7 @@ pub fn investigate(
         setup,
         certificate,
         variables,
-        foreign_groups,
+        products,
         invariants,
         is_interrupted: options.is_interrupted,
         runs: AtomicUsize::new(0),
@@ -194,6 +194,7 @@ impl Search<'_> {
         for problem in self.runner.invariants.iter().filter_map(Invariant::problem) {
             self.doubt(None, problem);
         }
+        self.runner.products.warnings().into_iter().for_each(|warning| self.warn(warning));
         let mut outcome = self.outcome.into_inner();
         let report = &mut outcome.report;
         report.runs = self.runner.runs.into_inner();

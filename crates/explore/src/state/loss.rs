@@ -65,13 +65,12 @@ impl<'a> Losses<'a> {
         self.destroyed_claims().filter(is_replaced).map(|old| Symptom::Deleted { object: old.stable_id() }).collect()
     }
 
-    /// Returns whether a claim may come back after its deletion by chance: a custom resource is deleted together with
-    /// the claim's StatefulSet, which creates the claim again if it is the last to be deleted.
+    /// Returns whether a claim may come back after its deletion by chance: the user deletes a custom resource, and
+    /// with it goes the claim's StatefulSet, which creates the claim again if it is the last to be deleted.
     pub fn may_be_leftover(&self, claim: &Id) -> bool {
-        let is_gone = |id: &Id| self.after.objects.iter().all(|object| object.id != *id);
         self.before.has_template_of(claim)
             && !self.after.has_template_of(claim)
-            && self.before.objects.iter().any(|object| object.id.builtin_kind().is_empty() && is_gone(&object.id))
+            && self.given_up.iter().any(|id| id.builtin_kind().is_empty())
     }
 
     pub fn destroyed_claims(&self) -> impl Iterator<Item = &'a Object> {
@@ -219,6 +218,21 @@ mod tests {
     fn object(kind: &str, owner: &str) -> Arc<Object> {
         let metadata = json!({"name": "a", "uid": kind, "ownerReferences": [{"kind": owner, "name": "a"}]});
         Rules::default().reduce(json!({"kind": kind, "metadata": metadata})).unwrap().into()
+    }
+
+    #[test]
+    fn a_claim_is_a_leftover_only_if_the_user_has_deleted_a_resource() {
+        let reduce = |object| Arc::new(Rules::default().reduce(object).unwrap());
+        let resource = reduce(json!({"apiVersion": "a.io/v1", "kind": "Monitor", "metadata": {"name": "a"}}));
+        let spec = json!({"volumeClaimTemplates": [{"metadata": {"name": "data"}}]});
+        let set = reduce(json!({"kind": "StatefulSet", "metadata": {"name": "a"}, "spec": spec}));
+        let claim = Id::of(&json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data-a-0"}}));
+        let (before, after) =
+            (Checkpoint { objects: vec![resource, set], ..Checkpoint::default() }, Checkpoint::default());
+        for is_by_user in [true, false] {
+            let losses = Losses::new(&before, &after, |id| is_by_user && id.kind == "Monitor");
+            assert_eq!(losses.may_be_leftover(&claim), is_by_user);
+        }
     }
 
     #[test]
