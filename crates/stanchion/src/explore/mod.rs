@@ -49,7 +49,7 @@ pub struct Args {
     #[arg(long, value_name = "PATH")]
     setup: Vec<PathBuf>,
 
-    /// Run the operator with the roles of this ServiceAccount, instead of every permission
+    /// Run the operator with the roles of this ServiceAccount, instead of every permission; `none` also overrides those of a project
     #[arg(long, value_name = "NAMESPACE/NAME")]
     service_account: Option<String>,
 
