@@ -309,6 +309,10 @@ impl Controller {
             self.record_event(application, EventType::Warning, "FailedGC", &why.to_string());
             pass.retry(60);
         }
+        // A workload may have finished since healing read it, and the digest would hide that from the next reconciliation.
+        if let Err(why) = Box::pin(dispatcher.sync_runs()).await {
+            self.report_unkept(application, &why.to_string(), &mut pass.status);
+        }
         health
     }
 
@@ -376,11 +380,13 @@ impl Controller {
         }
         match kept.and(recorded) {
             Ok(()) => status.drop_conditions(&["StateKeep"]),
-            Err(why) => {
-                self.record_event(application, EventType::Warning, "FailedStateKeep", &why);
-                status.condition("StateKeep", false, "ReconcileError", &why);
-            }
+            Err(why) => self.report_unkept(application, &why, status),
         }
+    }
+
+    fn report_unkept(&self, application: &Value, why: &str, status: &mut Status) {
+        self.record_event(application, EventType::Warning, "FailedStateKeep", why);
+        status.condition("StateKeep", false, "ReconcileError", why);
     }
 
     /// Reports that a hold, a rollback or a publish version keeps the declared version from being deployed.
