@@ -71,7 +71,7 @@ impl Episode {
         self.report.count(format!("episode {}", self.name));
         match promise {
             Promise::Is(id, pattern) | Promise::InMember(id, pattern) if !is_shown(state, id, pattern) => {
-                let actual = state.get(id).map(|object| excerpt(object, pattern)).unwrap_or_default();
+                let actual = named(state, id).next().map(|object| excerpt(object, pattern)).unwrap_or_default();
                 self.violate(&format!("{id} should be {}, but is {}", describe(pattern), describe(&actual)));
             }
             Promise::IsNot(id, pattern) | Promise::Never(id, pattern) if is_shown(state, id, pattern) => {
@@ -112,9 +112,13 @@ fn names(subject: &Id, id: &Id) -> bool {
     subject.kind == id.kind && subject.namespace == id.namespace && [ANY, &id.name].contains(&subject.name.as_str())
 }
 
+fn named<'a>(state: &'a State, subject: &'a Id) -> impl Iterator<Item = &'a Value> {
+    state.of_kind(&subject.kind).filter(|(id, _)| names(subject, id)).map(|(_, object)| object)
+}
+
 /// Returns whether some object matches a pattern. One that is being deleted is neither present nor missing.
 fn is_shown(state: &State, subject: &Id, pattern: &Value) -> bool {
-    let mut objects = state.of_kind(&subject.kind).filter(|(id, _)| names(subject, id)).map(|(_, object)| object);
+    let mut objects = named(state, subject);
     match pattern {
         Value::Null => objects.next().is_none(),
         _ => objects.any(|object| !is_terminating(object) && matches(object, pattern)),
