@@ -1,4 +1,4 @@
-//! Relates Secrets to the volumes of the workloads that leave an Application, in the same cluster and namespace.
+//! Relates Secrets to the data and the workloads that leave an Application, in the same cluster.
 //!
 //! The relation is stored on each Secret that stays, so that a later prune still knows it.
 
@@ -216,8 +216,9 @@ fn sources<'a>(items: &'a [Item], remainder: &Remainder, semantics: Semantics) -
     let is_listed = |key: ResourceKey| remainder.lists(&key) || items.iter().any(|item| item.entry.key() == key);
     let source = |(position, item): (usize, &'a Item)| {
         let counts = |volume: &Volume| semantics >= Semantics::V0_5 || is_listed(key_of(volume, &item.entry));
-        let own = links::provided(&item.entry.identity.object(), item.object());
-        let volumes: Volumes = own.into_iter().chain(links::mounted(item.object()).filter(counts)).collect();
+        let key = item.entry.identity.object();
+        let own = links::provided(&key, item.object()).into_iter().chain(Volume::of_content(item.facts.content, &key));
+        let volumes: Volumes = own.chain(links::mounted(item.object()).filter(counts)).collect();
         (!volumes.is_empty()).then_some(Source { position, item, volumes })
     };
     leaving(items).filter_map(source).collect()
@@ -232,8 +233,9 @@ fn uses(workload: &Item, secret: &Entry) -> bool {
     is_near(&workload.entry, secret) && is_used
 }
 
-fn is_near(a: &Entry, b: &Entry) -> bool {
-    (&a.cluster, &a.identity.namespace) == (&b.cluster, &b.identity.namespace)
+/// Returns whether a Secret can name an object, because that is in its namespace or in none.
+fn is_near(object: &Entry, secret: &Entry) -> bool {
+    object.cluster == secret.cluster && ["", &secret.identity.namespace].contains(&object.identity.namespace.as_str())
 }
 
 pub(super) fn key_of(volume: &Volume, neighbour: &Entry) -> ResourceKey {

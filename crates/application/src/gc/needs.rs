@@ -98,10 +98,10 @@ impl Remainder {
         self.volumes.contains_key(key)
     }
 
-    /// Returns whether a claim or a StatefulSet is still in use. The root tracker also retains those of removed components.
+    /// Returns whether a volume is still in use. The root tracker also retains those of removed components.
     pub fn deploys(&self, key: &ResourceKey) -> bool {
         let is_deployed = |units: &Vec<String>| units.iter().any(|unit| self.deployed.contains(unit));
-        self.volumes.get(key).is_some_and(|retained| retained.as_ref().is_none_or(is_deployed))
+        self.versioned.contains(key) || self.volumes.get(key).and_then(Option::as_ref).is_some_and(is_deployed)
     }
 }
 

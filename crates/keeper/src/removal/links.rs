@@ -38,7 +38,7 @@ pub enum Volume {
     Claim(CompactString),
     /// The claims that the StatefulSet with this name has created.
     StatefulSet(CompactString),
-    /// A PersistentVolume, or an object of a kind that the user has listed.
+    /// A PersistentVolume, a custom resource that owns data, or an object of a kind that the user has listed.
     Object {
         /// Its API group.
         group: CompactString,
@@ -67,11 +67,15 @@ impl Volume {
     }
 
     /// Returns the volume that an object is, if it is data that may need a Secret and [`Volume::of`] does not know its kind.
-    pub(crate) fn of_other(rules: &Rules, key: &ObjectKey) -> Option<Self> {
-        let is_other =
-            Volume::of(key, &Value::Null).is_none() && Content::of(rules, key, &Value::Null).needs_secrets(key);
+    pub fn of_content(content: Content, key: &ObjectKey) -> Option<Self> {
+        let is_other = Volume::of(key, &Value::Null).is_none() && content.needs_secrets(key);
         let ObjectKey { group, kind, namespace, name } = key.clone();
         is_other.then_some(Volume::Object { group, kind, name, is_namespaced: !namespace.is_empty() })
+    }
+
+    /// Like [`Volume::of_content`], for an object of which only the kind is known.
+    pub(crate) fn of_other(rules: &Rules, key: &ObjectKey) -> Option<Self> {
+        Volume::of_content(Content::of(rules, key, &Value::Null), key)
     }
 
     /// Returns the object that a Secret in a namespace refers to.
