@@ -196,6 +196,9 @@ impl Writer<'_> {
         retry_on_conflict(|earlier| async move {
             if earlier > 0 || !is_assumed && attempt != (Attempt::Real { is_new: true }) {
                 let live = cluster.get(id).await.map_err(|error| Error::request(id, error))?;
+                if live.is_none() && !dry_run && !self.fleet.is_attached(&entry.cluster).await.map_err(Error::from)? {
+                    return Err(Error::Cluster(format!("cluster {} is being detached", entry.cluster)).into());
+                }
                 return self.write_over(cluster, entry, live, desired, stage, dry_run).await;
             }
             match self.write_over(cluster, entry, None, desired, stage, dry_run).await {

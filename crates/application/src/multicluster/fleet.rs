@@ -225,6 +225,18 @@ impl Fleet {
         }
     }
 
+    /// Reads without the cache whether a cluster is still attached.
+    ///
+    /// `cluster detach` marks the Secret before it deletes objects, but their watch can be faster than that of the Secret.
+    pub(crate) async fn is_attached(&self, name: &str) -> Result<bool, Error> {
+        let name = self.name_now(name);
+        if name.is_empty() {
+            return Ok(true);
+        }
+        let secret = self.client.api(&SECRETS).find(&self.namespace, &name).await?;
+        Ok(secret.is_some_and(|secret| !is_leaving(&secret)))
+    }
+
     /// Returns the current time.
     pub(crate) fn now(&self) -> jiff::Timestamp {
         (self.options.clock)()
@@ -529,8 +541,7 @@ fn declared(secrets: &[Arc<Value>]) -> (BTreeMap<String, Declared>, BTreeMap<Str
         let mut labels =
             secret.metadata().and_then(|m| m.get("labels")).and_then(Value::as_object).cloned().unwrap_or_default();
         labels.insert(names::CONTROL_PLANE, "false");
-        let is_leaving = secret.annotation(names::DETACHING).is_some();
-        let access = if is_leaving {
+        let access = if is_leaving(secret) {
             Err("it is being detached".to_owned())
         } else {
             Access::read(secret).and_then(|access| Ok((access, Route::read(secret)?)))
@@ -538,6 +549,10 @@ fn declared(secrets: &[Arc<Value>]) -> (BTreeMap<String, Declared>, BTreeMap<Str
         (secret.name().to_owned(), Declared { labels, access })
     });
     (members.collect(), renamed)
+}
+
+fn is_leaving(secret: &Value) -> bool {
+    secret.annotation(names::DETACHING).is_some()
 }
 
 impl Directory for Fleet {
