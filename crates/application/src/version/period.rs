@@ -10,7 +10,7 @@ use crate::api::rollouts::{self, Entry, Outcome, Record};
 use crate::api::status::{PRUNE_PENDING, UNPROVEN};
 use crate::api::view::StatusView;
 use crate::dispatch::located;
-use crate::gc::garbage::{Garbage, Item};
+use crate::gc::garbage::{Found, Garbage, Item};
 use crate::helm;
 
 /// The most objects that a message names.
@@ -18,24 +18,31 @@ const LISTED: usize = 10;
 
 /// Returns the objects with data that the `verdicts` delete.
 pub(crate) fn lost_data<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<Item = &'a Item> {
-    deleted(garbage, verdicts).filter(|item| item.is_data())
-}
-
-fn deleted<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<Item = &'a Item> {
     let deleted = garbage.items.iter().zip(verdicts).filter(|(_, verdict)| verdict.is_deletion());
-    deleted.map(|(item, _)| item).filter(|item| item.is_candidate())
+    deleted.map(|(item, _)| item).filter(|item| item.is_candidate() && item.is_data())
 }
 
-/// Returns whether a prune waits for the end of the period, because an automatic rollback would find data or a Helm release
-/// of the previous version gone. The user has decided about a held object.
+/// Returns the data and the Helm revisions that an automatic rollback may find gone after a prune.
+///
+/// A prune that has begun continues, so an object counts even if it only waits or could not be read. The user has decided
+/// about a held one.
+fn endangered<'a>(garbage: &'a Garbage, verdicts: &'a [Verdict]) -> impl Iterator<Item = &'a Item> {
+    let may_go = |verdict: &Verdict| verdict.is_deletion() || matches!(verdict, Verdict::Wait(_));
+    let is_needed =
+        |item: &&Item| item.is_data() || helm::is_revision(&item.entry) || matches!(item.found, Found::Failed(_));
+    let leaving = garbage.items.iter().zip(verdicts).filter_map(move |(item, verdict)| may_go(verdict).then_some(item));
+    leaving.filter(|item| item.is_candidate() && !matches!(item.cause, Cause::Held(_))).filter(is_needed)
+}
+
+/// Returns whether a prune waits for the end of the period.
 pub(crate) fn delays(garbage: &Garbage, verdicts: &[Verdict]) -> bool {
-    let is_needed = |item: &Item| item.is_data() || helm::is_revision(&item.entry);
-    deleted(garbage, verdicts).any(|item| is_needed(item) && !matches!(item.cause, Cause::Held(_)))
+    endangered(garbage, verdicts).next().is_some()
 }
 
 /// Returns the message about a prune that waits.
 pub(crate) fn describe(garbage: &Garbage, verdicts: &[Verdict]) -> String {
-    let data = Vec::from_iter(lost_data(garbage, verdicts).take(LISTED).map(|item| located(&item.entry)));
+    let data = endangered(garbage, verdicts).filter(|item| !helm::is_revision(&item.entry));
+    let data = Vec::from_iter(data.take(LISTED).map(|item| located(&item.entry)));
     let parts = if data.is_empty() { "a Helm release".to_owned() } else { data.join(", ") };
     format!("the objects of earlier versions, including {parts}, are pruned once a version has stayed healthy")
 }
