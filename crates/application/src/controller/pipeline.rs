@@ -160,7 +160,6 @@ impl Controller {
         if helm::has_values_sources(dispatcher) {
             pass.next.poll(None);
         }
-        pass.next.wait(restart.wait(now).filter(|wait| !wait.is_zero()));
         self.await_workflow(pass, &declared.version.plan, &progress.run, &progress.services);
         Ok(())
     }
@@ -197,7 +196,8 @@ impl Controller {
         pass.status.drop_conditions(&[VALUES_CHANGED]);
         let has_new_values = Box::pin(self.follow_values(pass, &run, dispatcher)).await?;
         super::values::report_values(pass, &dispatcher.trackers, has_new_values);
-        restart.note(&mut pass.status, run.ended, now);
+        let next_run = restart.note(&mut pass.status, run.ended, now);
+        pass.next.wait(next_run.map(|wait| wait.max(Duration::from_secs(1))));
         // The status may report a result or applied objects only if the version has a tracker.
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
             dispatcher.store_current().await?;

@@ -93,17 +93,19 @@ impl Restart {
         Some(Duration::try_from(self.time()?.duration_since(now)).unwrap_or_default())
     }
 
-    /// Writes the time of the next run to a status. `ended` is the end of the latest run.
-    pub fn note(self, status: &mut Status, ended: Option<Timestamp>, now: Timestamp) {
+    /// Writes the time of the next run to a status, and returns the time until then. `ended` is the end of the latest run.
+    pub fn note(self, status: &mut Status, ended: Option<Timestamp>, now: Timestamp) -> Option<Duration> {
         let time = match (self.time().filter(|time| *time > now), self.requested, ended) {
             (Some(time), _, _) => Some(time),
             (None, Some(RestartRequest::After(interval)), Some(ended)) => ended.checked_add(interval).ok(),
             _ => None,
         };
-        match time {
-            Some(time) => drop(status.fields.insert(SCHEDULED, whole(time).to_string())),
+        let noted = time.map(whole);
+        match noted {
+            Some(time) => drop(status.fields.insert(SCHEDULED, time.to_string())),
             None => drop(status.fields.remove(SCHEDULED)),
         }
+        Restart { requested: None, noted }.wait(now)
     }
 }
 
@@ -161,7 +163,8 @@ mod tests {
             let restart = Restart::of(&application, now);
             assert_eq!((restart.is_due(now), restart.is_open(now)), (is_due, is_open), "{annotation:?} {noted:?}");
             let mut status = Status::of(&application, now);
-            restart.note(&mut status, Timestamp::from_second(ended).ok(), now);
+            let wait = restart.note(&mut status, Timestamp::from_second(ended).ok(), now);
+            assert_eq!(wait, (next == later).then_some(Duration::from_secs(200)), "{annotation:?} {noted:?}");
             let told = status.fields.get(SCHEDULED).and_then(Value::as_str).unwrap_or_default();
             assert_eq!(told, next, "{annotation:?} {noted:?}");
         }
