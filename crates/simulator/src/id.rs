@@ -42,6 +42,9 @@ pub const MAX_COUNT: &str = "prune.stanchion.dev/max-count";
 /// The annotation by which a user keeps data, whichever parent manages it.
 pub const KEEP: &str = "prune.stanchion.dev/keep";
 
+/// The annotation of a Secret or a ConfigMap whose values count as data.
+pub const GENERATED: &str = "prune.stanchion.dev/generated";
+
 /// The annotation without whose change an edit of an Application is not deployed.
 pub const PUBLISH_VERSION: &str = "app.oam.dev/publishVersion";
 /// The annotation in which an Application records its rollbacks.
@@ -151,8 +154,7 @@ impl Id {
         match self.kind.as_str() {
             "Policy" => "policies".to_owned(),
             "NetworkPolicy" => "networkpolicies".to_owned(),
-            "StorageClass" => "storageclasses".to_owned(),
-            "Ingress" => "ingresses".to_owned(),
+            kind if kind.ends_with('s') => format!("{}es", kind.to_lowercase()),
             kind => format!("{}s", kind.to_lowercase()),
         }
     }
@@ -166,13 +168,15 @@ impl Id {
             "HorizontalPodAutoscaler" => "autoscaling/v2",
             "StorageClass" => "storage.k8s.io/v1",
             CRD => "apiextensions.k8s.io/v1",
-            "Database" | "Tuning" | "Queue" => "simulator.test/v1",
+            "Database" | "Tuning" | "Queue" | "Workspace" => "simulator.test/v1",
             "Lease" => "coordination.k8s.io/v1",
             "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
-            "Job" => "batch/v1",
+            "Job" | "CronJob" => "batch/v1",
+            "PriorityClass" => "scheduling.k8s.io/v1",
             "RoleBinding" | "ClusterRole" => "rbac.authorization.k8s.io/v1",
             "Application" | "ApplicationRevision" | "ComponentDefinition" => "core.oam.dev/v1beta1",
-            "Policy" => "core.oam.dev/v1alpha1",
+            "TraitDefinition" | "PolicyDefinition" | "WorkflowStepDefinition" => "core.oam.dev/v1beta1",
+            "Policy" | "Workflow" => "core.oam.dev/v1alpha1",
             _ => "capsule.clastix.io/v1beta2",
         }
     }

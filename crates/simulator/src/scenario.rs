@@ -3,6 +3,10 @@
 use crate::id::{APPLY_SET, Id};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::time::Duration;
+
+/// The value of `--retain-volumes`. It outlasts the few recoveries between a deletion and its restore.
+pub const RETENTION: Duration = Duration::from_secs(900);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -18,6 +22,9 @@ pub struct Scenario {
     /// The manager's `--authenticate-applications`.
     #[serde(default)]
     pub authenticates: bool,
+    /// Whether the manager runs with `--retain-volumes`.
+    #[serde(default)]
+    pub retains_volumes: bool,
     /// Whether the final state depends on history, so that a fresh installation must not be compared with it.
     #[serde(default)]
     pub has_history: bool,
@@ -31,11 +38,21 @@ pub struct Scenario {
 impl Scenario {
     /// Returns the scenario as JSON with one step per line.
     pub fn to_text(&self) -> String {
-        let Scenario { seed, topology, target, semantics, authenticates, has_history, ineffective, steps } = self;
+        let Scenario {
+            seed,
+            topology,
+            target,
+            semantics,
+            authenticates,
+            retains_volumes,
+            has_history,
+            ineffective,
+            steps,
+        } = self;
         let steps: Vec<String> = steps.iter().map(|step| format!("  {}", serde_json::json!(step))).collect();
         let semantics = semantics.name();
         let cluster = format!(r#""topology": "{topology:?}", "target": "{target:?}", "semantics": "{semantics}""#);
-        let cluster = format!(r#"{cluster}, "authenticates": {authenticates}"#);
+        let cluster = format!(r#"{cluster}, "authenticates": {authenticates}, "retains_volumes": {retains_volumes}"#);
         let head = format!(r#""seed": {seed}, {cluster}, "has_history": {has_history}, "ineffective": {ineffective}"#);
         format!("{{{head}, \"steps\": [\n{}\n]}}\n", steps.join(",\n"))
     }
@@ -189,12 +206,22 @@ pub enum Operation {
     Preview(Box<Operation>),
     /// Resumes the first or the last suspended step of an Application, or approves a permit.
     Approve(Id, Choice),
+    Deny(Id),
     Expire(Id),
     Restart(Id),
     Terminate(Id),
     Rollback(Id),
     /// Rolls an Application back with `--hold`.
     Hold(Id),
+    /// Deletes an Application with `--force`.
+    Force(Id),
+    /// Detaches the cluster of a Secret with `--delete`, or else with `--orphan`.
+    Detach {
+        secret: Id,
+        deletes: bool,
+    },
+    /// Restores the released volume of a claim with `--replace`.
+    Reclaim(Id),
 }
 
 impl Operation {
@@ -210,11 +237,15 @@ impl Operation {
             | Operation::Foreground(id)
             | Operation::Decide(id, _)
             | Operation::Approve(id, _)
+            | Operation::Deny(id)
             | Operation::Expire(id)
             | Operation::Restart(id)
             | Operation::Terminate(id)
             | Operation::Rollback(id)
-            | Operation::Hold(id) => id.clone(),
+            | Operation::Hold(id)
+            | Operation::Force(id)
+            | Operation::Detach { secret: id, .. }
+            | Operation::Reclaim(id) => id.clone(),
         }
     }
 

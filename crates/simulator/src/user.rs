@@ -5,12 +5,15 @@ use crate::id::{ANY, APPLY_SET, CLAIM, Id, TRACKING, held, items, text, uid};
 use crate::scenario::{Cascade, Choice, Decision, Operation};
 use crate::waiting::Request;
 use application::internal::operations::{Applications, RollbackRequest, Seen, summary};
-use application::multicluster::Connector;
-use application::ops::{FIELD_MANAGER, rollback, workflow};
+use application::multicluster::{Connector, Fleet};
+use application::ops::detach::{Cleanup, Plan};
+use application::ops::{FIELD_MANAGER, delete, rollback, workflow};
 use application::tracker::compression::{self, Compression};
 use client::{Api, Client, DeleteParams, ListParams, Patch, PatchParams, Propagation, WriteParams};
+use manager::retention;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use std::time::Duration;
 use tenancy::internal::ops::{Reviewed, Verdict, decide};
 
 /// The field managers with which users declare objects.
@@ -20,6 +23,9 @@ pub const GITOPS: &str = "gitops";
 const PRUNED_KINDS: [&str; 5] = ["Application", "GlobalTenantResource", "TenantResource", CLAIM, "ConfigMap"];
 /// The status code of a write whose response was lost.
 const TIMEOUT: u16 = 504;
+const CLUSTER_NAMESPACE: &str = "vela-system";
+/// How long a command waits for the controllers.
+const PATIENCE: Duration = Duration::from_secs(100);
 
 /// A user's observations and writes in an operation that the server has accepted.
 #[derive(Default)]
@@ -69,6 +75,7 @@ impl Terminal {
             Operation::Preview(operation) => accepted.preview = self.preview(operation).await?,
             Operation::Approve(_, choice) if id.kind == "Application" => self.resume(&id, *choice, accepted).await?,
             Operation::Approve(..) => _ = decide(client, &reviewed(&id, &seen), Verdict::Approve, "").await?,
+            Operation::Deny(_) => _ = decide(client, &reviewed(&id, &seen), Verdict::Deny, "").await?,
             Operation::Expire(_) => _ = decide(client, &reviewed(&id, &seen), Verdict::Expire, "").await?,
             Operation::Restart(_) => workflow::restart(client, namespace, name).await?,
             Operation::Terminate(_) => workflow::control(client, namespace, name, workflow::Control::Terminate).await?,
@@ -76,6 +83,16 @@ impl Terminal {
                 let request = RollbackRequest { holds: true, ..RollbackRequest::default() };
                 self.applications().rollback(namespace, name, request).await?;
             }
+            Operation::Force(_) => {
+                let fleet = Fleet::read(client, self.connector.clone(), CLUSTER_NAMESPACE).await?;
+                delete::force(client, &fleet, &convert(&seen)?, false).await?;
+            }
+            Operation::Detach { deletes, .. } => {
+                let cleanup =
+                    if *deletes { Cleanup::Delete { timeout: PATIENCE, force: false } } else { Cleanup::Orphan };
+                Plan::read(client, namespace, name).await?.execute(cleanup, self.connector.clone(), drop).await?;
+            }
+            Operation::Reclaim(_) => self.reclaim(&id).await?,
             Operation::Rollback(_) => {
                 let rollback::Rollback { revision, application } =
                     rollback::rollback(client, namespace, name, None).await?;
@@ -86,7 +103,7 @@ impl Terminal {
     }
 
     fn applications(&self) -> Applications {
-        Applications::new(self.client.clone(), self.connector.clone(), "vela-system")
+        Applications::new(self.client.clone(), self.connector.clone(), CLUSTER_NAMESPACE)
     }
 
     async fn patch(&self, id: &Id, patch: &Value, params: &PatchParams) -> Result<(), Error> {
@@ -162,6 +179,28 @@ impl Terminal {
         }
         let uids = [approved, released].concat().join(",");
         self.patch(id, &json!({"metadata": {"annotations": {key: uids}}}), &PatchParams::default()).await
+    }
+
+    async fn reclaim(&self, claim: &Id) -> Result<(), Error> {
+        let volumes =
+            api(&self.client, &Id::new("PersistentVolume", "")).await?.list("", &ListParams::default()).await?;
+        let is_former = |volume: &&object::Value| {
+            let field = |key| volume.str_at(&["spec", "claimRef", key]).unwrap_or_default();
+            volume.str_at(&["status", "phase"]) == Some("Released")
+                && (field("namespace"), field("name")) == (&claim.namespace, &claim.name)
+        };
+        let volume = volumes.items.iter().find(is_former).ok_or("no volume of the claim is released")?;
+        let request = retention::Request {
+            volume: volume.name().to_owned(),
+            namespace: None,
+            claim: None,
+            replace: true,
+            reserve_only: false,
+            timeout: PATIENCE,
+            secrets: retention::Secrets::Included,
+        };
+        retention::restore(&self.client, &request, |_| {}).await?;
+        Ok(())
     }
 
     async fn preview(&self, operation: &Operation) -> Result<Value, Error> {

@@ -3,7 +3,7 @@
 use super::link::{Link, Process};
 use super::network::Network;
 use crate::Error;
-use crate::scenario::{Actor, Scenario};
+use crate::scenario::{Actor, RETENTION, Scenario};
 use apiserver::Server;
 use apiserver::auth::UserInfo;
 use apiserver::http::Handler;
@@ -35,7 +35,8 @@ type Reviewer = Arc<dyn Fn(Request<Bytes>) -> BoxFuture<'static, Response<Bytes>
 
 /// Returns the admission chain of a manager, which also passes `--semantics` to its controllers.
 pub fn admission(scenario: &Scenario) -> Result<Admission, Error> {
-    Ok(Admission::default().with_semantics(scenario.semantics.name().parse()?).authenticating(scenario.authenticates))
+    let admission = Admission::default().with_retained_volumes(scenario.retains_volumes.then_some(RETENTION));
+    Ok(admission.with_semantics(scenario.semantics.name().parse()?).authenticating(scenario.authenticates))
 }
 
 /// One start of a replica.

@@ -2,10 +2,10 @@
 
 use super::Episode;
 use super::parent::{APPLICATION, shop, versioned};
-use super::script::{Script, seconds};
+use super::script::{Script, blindness, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{annotated, component, member_cluster, namespace, object, policy};
-use crate::id::Id;
+use crate::id::{GENERATED, Id};
 use crate::scenario::{Fault, Operation, Promise, Step, User};
 use serde_json::{Value, json};
 
@@ -13,6 +13,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("selected-cluster", selected_cluster),
     Episode::new("unreachable-cluster", unreachable_cluster),
     Episode::in_tenant("forbidden-cluster", forbidden_cluster),
+    Episode::new("detached-cluster", detached_cluster),
 ];
 
 /// The only namespace of the member cluster. The names of an episode's objects there are those of the episode.
@@ -30,7 +31,7 @@ fn spread(script: &Script, version: &str) -> Value {
     let remote = json!({"clusterLabelSelector": {"region": script.name}, "allowEmpty": true, "namespace": REMOTE});
     let policies = [policy("hub", "topology", json!({"clusters": ["local"]})), policy("edge", "topology", remote)];
     // The member cluster has no controller that would finish the deletion of a claim.
-    let password = annotated(object("Secret", script.name, json!({})), "prune.stanchion.dev/generated", "true");
+    let password = annotated(object("Secret", script.name, json!({})), GENERATED, "true");
     let components = [versioned(script.name, version), component("data", vec![password])];
     shop(script, json!({"components": components, "policies": policies}))
 }
@@ -86,4 +87,23 @@ fn forbidden_cluster(script: &mut Script) {
     expect_remote(script, "ConfigMap", Value::Null);
     script.delete(&script.id(APPLICATION, "shop"));
     script.expect_existence(&script.id(APPLICATION, "shop"), false);
+}
+
+/// Detaching a cluster deletes its objects or leaves them, as the user requests. The Application can then be deleted.
+fn detached_cluster(script: &mut Script) {
+    script.exclude_restore();
+    let application = script.id(APPLICATION, "shop");
+    let deletes = script.dice.percent(50);
+    join(script, script.name);
+    script.apply(spread(script, "1"));
+    expect_remote(script, "ConfigMap", version("1"));
+    script.stays(&script.id("ConfigMap", script.name));
+    let detach = Operation::Detach { secret: Id::of(&member_cluster()), deletes };
+    script.add([blindness("secrets", 4), Step::Do(User::Admin, detach), seconds(5)]);
+    script.lift();
+    for kind in ["ConfigMap", "Secret"] {
+        expect_remote(script, kind, if deletes { Value::Null } else { json!({}) });
+    }
+    script.delete(&application);
+    script.expect_existence(&application, false);
 }

@@ -3,7 +3,9 @@
 use super::Episode;
 use super::parent::{in_phase, shop, shop_ids, versioned, with_condition};
 use super::script::{Script, seconds};
-use crate::generate::manifests::{annotated, chart, claim, config_map, failing, hook, object, stateful_set};
+use crate::generate::manifests::{
+    annotated, chart, claim, component, config_map, failing, hook, object, policy, stateful_set,
+};
 use crate::id::{CLAIM, EDITED, Id, RESOURCE_POLICY};
 use crate::scenario::{Decision, Operation, Promise, Step, User};
 use serde_json::{Value, json};
@@ -16,6 +18,11 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("values-source", values_source),
     Episode::new("foreign-object", foreign_object),
     Episode::new("removed-release", removed_release),
+    Episode::new("renamed-release", renamed_release),
+    Episode::new("release-policies", release_policies),
+    Episode::new("held-values", held_values),
+    Episode::new("scaled-release", scaled_release),
+    Episode::new("repeated-upgrade", repeated_upgrade),
 ];
 
 /// Returns a version whose release has the ConfigMap `settings` and some other objects.
@@ -90,21 +97,27 @@ fn delete_hook(script: &mut Script) {
     script.expect_existence(&application, false);
 }
 
-/// A changed source of values reaches the release with a restart, and a missing one leaves it as it is.
-fn values_source(script: &mut Script) {
-    let (application, settings) = shop_ids(script);
-    let source = |script: &Script, version| {
-        let values = json!({"objects": [config_map("settings", json!({"version": version}))]});
-        config_map(&script.path("values"), json!({"values.yaml": values.to_string()}))
-    };
+/// Returns the source of the values of [`sourced_release`].
+fn values_of(script: &Script, version: &str) -> Value {
+    let values = json!({"objects": [config_map("settings", json!({"version": version}))]});
+    config_map(&script.path("values"), json!({"values.yaml": values.to_string()}))
+}
+
+fn sourced_release() -> Value {
     let mut component = chart("release", Vec::new());
     component["properties"]["values"] = json!({});
     component["properties"]["valuesFrom"] = json!([{"kind": "ConfigMap", "name": "values"}]);
-    script.prepare([source(script, "1")]);
-    script.apply(shop(script, json!({"components": [component]})));
+    component
+}
+
+/// A changed source of values reaches the release with a restart, and a missing one leaves it as it is.
+fn values_source(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    script.prepare([values_of(script, "1")]);
+    script.apply(shop(script, json!({"components": [sourced_release()]})));
     script.expect_version(&settings, "1");
     script.stays(&settings);
-    script.prepare([source(script, "2")]);
+    script.prepare([values_of(script, "2")]);
     script.act(User::Admin, Operation::Restart(application.clone()));
     script.expect_version(&settings, "2");
     script.delete(&script.id("ConfigMap", "values"));
@@ -133,4 +146,104 @@ fn removed_release(script: &mut Script) {
     script.apply(shop(script, json!({"components": [versioned("other", "1")]})));
     script.expect_existence(&script.id("StatefulSet", "db"), false);
     script.expect_existence(&settings, false);
+}
+
+/// A release takes over the objects of a removed component, and its data stays.
+fn renamed_release(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let objects = |version| vec![config_map("settings", json!({"version": version})), claim("data")];
+    let first = if script.dice.percent(50) { chart } else { component };
+    script.apply(shop(script, json!({"components": [first("first", objects("1"))]})));
+    script.expect_version(&settings, "1");
+    [&settings, &script.id(CLAIM, "data")].into_iter().for_each(|id| script.stays(id));
+    script.apply(shop(script, json!({"components": [chart("second", objects("2"))]})));
+    script.expect_version(&settings, "2");
+    script.expect(&application, in_phase("running"));
+    script.patch(&settings, json!({"data": {"version": EDITED}}));
+    script.expect_version(&settings, "2");
+}
+
+/// A policy keeps the objects of a release that a chart drops, and exempts a field from healing.
+fn release_policies(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let version = |script: &Script, others: &[Value]| {
+        let rule = |name, strategy| json!([{"selector": {"resourceNames": [name]}, "strategy": strategy}]);
+        let mut manifest = release(script, "1", others);
+        manifest["spec"]["policies"] = json!([
+            policy("keep", "garbage-collect", json!({"rules": rule("notes", json!("never"))})),
+            policy(
+                "once",
+                "apply-once",
+                json!({"enable": true, "rules": rule("settings", json!({"path": ["data.version"]}))})
+            ),
+        ]);
+        manifest
+    };
+    let [notes, extra] = ["notes", "extra"].map(|name| script.id("ConfigMap", name));
+    script.apply(version(script, &["notes", "extra"].map(|name| config_map(name, json!({})))));
+    script.expect_existence(&notes, true);
+    script.stays(&notes);
+    script.apply(version(script, &[]));
+    script.expect_existence(&extra, false);
+    script.patch(&settings, json!({"data": {"version": EDITED}}));
+    script.expect_version(&settings, EDITED);
+    script.delete(&application);
+    script.expect_existence(&settings, false);
+}
+
+/// A hold restores the values of its target, and ends when their source changes.
+fn held_values(script: &mut Script) {
+    script.exclude_restore();
+    let (application, settings) = shop_ids(script);
+    for version in ["1", "2"] {
+        script.prepare([values_of(script, version)]);
+        script.apply(shop(script, json!({"components": [sourced_release(), versioned("note", version)]})));
+        script.expect_version(&settings, version);
+    }
+    script.act(User::Admin, Operation::Hold(application.clone()));
+    script.expect_version(&settings, "1");
+    script.prepare([values_of(script, "3")]);
+    // The manager does not watch the source.
+    script.patch(&application, json!({"metadata": {"annotations": {"app.oam.dev/reconcile-interval": "20s"}}}));
+    script.expect_version(&settings, "3");
+    script.expect_version(&script.id("ConfigMap", "note"), "2");
+    script.delete(&application);
+}
+
+/// An upgrade does not scale a marked claim away, and with `--semantics 0.5` no claim at all.
+fn scaled_release(script: &mut Script) {
+    let (_, settings) = shop_ids(script);
+    let version = |script: &Script, version, replicas: u32| {
+        let mut set = stateful_set("db", "Retain", None);
+        set["spec"]["replicas"] = replicas.into();
+        release(script, version, &[set])
+    };
+    let data = script.id(CLAIM, "state-db-1");
+    script.apply(version(script, "1", 2));
+    script.expect_existence(&data, true);
+    let is_marked = script.dice.percent(50);
+    if is_marked {
+        script.mark(&data);
+    }
+    script.apply(version(script, "2", 1));
+    script.expect_version(&settings, "2");
+    script.expect_existence(&data, is_marked || script.is_strict());
+}
+
+/// After a failed upgrade, the next one removes what only the failed one had.
+fn repeated_upgrade(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    script.apply(release(script, "1", &[]));
+    script.expect_version(&settings, "1");
+    script.stays(&settings);
+    let failed = vec![
+        config_map("settings", json!({"version": "2", "added": "1"})),
+        config_map("extra", json!({})),
+        failing(hook("check", "post-upgrade")),
+    ];
+    script.apply(shop(script, json!({"components": [chart("release", failed)]})));
+    script.expect(&application, in_phase("workflowFailed"));
+    script.apply(release(script, "3", &[]));
+    script.expect(&settings, json!({"data": {"version": "3", "added": null}}));
+    script.expect_existence(&script.id("ConfigMap", "extra"), false);
 }

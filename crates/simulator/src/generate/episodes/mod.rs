@@ -4,6 +4,7 @@
 
 mod builtin;
 mod clusters;
+mod contents;
 mod definitions;
 mod deletion;
 mod helm;
@@ -14,21 +15,25 @@ mod permits;
 mod policies;
 mod pools;
 mod quotas;
+mod rendering;
 mod replications;
 mod restores;
+mod retention;
 mod rollouts;
 mod rules;
 mod script;
 mod sharing;
+mod steps;
 mod tenants;
 mod updates;
 mod volumes;
+mod withdrawals;
 mod workflows;
 
 use crate::scenario::{Actor, Scenario, Semantics, Topology};
 use script::Script;
 
-const PER_SEED: u64 = 10;
+const PER_SEED: u64 = 14;
 
 /// One rule of the manual, or a few related ones.
 struct Episode {
@@ -71,6 +76,11 @@ fn ordinary() -> impl Iterator<Item = &'static Episode> {
         pools::EPISODES,
         builtin::EPISODES,
         volumes::EPISODES,
+        contents::EPISODES,
+        withdrawals::EPISODES,
+        rendering::EPISODES,
+        steps::EPISODES,
+        retention::EPISODES,
     ];
     areas.into_iter().flatten()
 }
@@ -90,10 +100,11 @@ pub fn scenario(seed: u64, turn: u64) -> Scenario {
     let mut chosen = Vec::from_iter((turn * PER_SEED..).take(PER_SEED as usize).map(|slot| *cyclic(&ordinary, slot)));
     dice.shuffle(&mut chosen);
     // A restore is part of the first episode, so that the backup has only its objects.
-    let has_own_restore = turn.is_multiple_of(2);
+    let has_own_restore = turn % 3 != 1;
     if has_own_restore {
-        chosen.insert(0, cyclic(restores::EPISODES, turn / 2));
+        chosen.insert(0, cyclic(restores::EPISODES, turn - (turn + 1) / 3));
     }
+    let mut retains_volumes = dice.percent(25);
     let mut steps = Vec::new();
     for episode in chosen {
         let mut script = Script::new(episode.name, semantics, dice.fork(), schedule.fork(), faults);
@@ -102,10 +113,21 @@ pub fn scenario(seed: u64, turn: u64) -> Scenario {
         if steps.is_empty() && !has_own_restore {
             script.insert_restore();
         }
+        retains_volumes |= script.needs_retention;
         steps.extend(script.finish());
     }
     let target = Actor::Manager;
-    Scenario { seed, topology, target, semantics, authenticates: false, has_history: true, ineffective: 0, steps }
+    Scenario {
+        seed,
+        topology,
+        target,
+        semantics,
+        authenticates: false,
+        retains_volumes,
+        has_history: true,
+        ineffective: 0,
+        steps,
+    }
 }
 
 fn cyclic<T>(items: &[T], index: u64) -> &T {

@@ -70,6 +70,16 @@ impl Parent {
         script.expect(&self.id, with_condition("DeletionHeld", "True"));
     }
 
+    /// Promises that it holds an object for a reason.
+    pub fn expect_held(&self, script: &mut Script, name: &str, reason: &str) {
+        self.expect_hold(script);
+        let status = match self.id.kind.as_str() {
+            APPLICATION => json!({"heldDeletions": {"objects": [{"name": name, "reason": reason}]}}),
+            _ => json!({"processedItems": [{"name": name, "status": {"hold": {"reason": reason}}}]}),
+        };
+        script.expect(&self.id, json!({"status": status}));
+    }
+
     /// Returns the operation that removes all its objects.
     pub fn withdrawal(&self, removal: Removal) -> Operation {
         match removal {
@@ -139,6 +149,11 @@ pub fn definition(script: &Script, objects: &[Value]) -> Value {
     let template = String::from_iter(objects.iter().enumerate().map(field));
     let spec = json!({"workload": {"type": "autodetects.core.oam.dev"}, "schematic": {"cue": {"template": template}}});
     object("ComponentDefinition", &script.path("store"), json!({"spec": spec}))
+}
+
+/// Returns a definition with a template in CUE.
+pub fn cue_definition(script: &Script, kind: &str, name: &str, template: &str) -> Value {
+    object(kind, &script.path(name), json!({"spec": {"schematic": {"cue": {"template": template}}}}))
 }
 
 /// Returns the step of a workflow that applies a component.

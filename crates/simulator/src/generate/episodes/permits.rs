@@ -1,9 +1,9 @@
 //! The rules of docs/permit-reference.md.
 
 use super::Episode;
-use super::parent::with_condition;
+use super::parent::{Parent, claims, with_condition};
 use super::script::{Script, seconds};
-use crate::generate::manifests::{cluster_role, config_map, object, role_binding};
+use crate::generate::manifests::{cluster_role, config_map, namespace, object, role_binding};
 use crate::id::Id;
 use crate::scenario::{Choice, Operation, Step, User, Wait};
 use serde_json::{Value, json};
@@ -21,6 +21,10 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("secret-keys", secret_keys),
     Episode::new("permit-policies", permit_policies),
     Episode::new("merged-access", merged_access),
+    Episode::new("denied-permit", denied_permit),
+    Episode::new("selected-namespaces", selected_namespaces),
+    Episode::new("loaded-secret", loaded_secret),
+    Episode::new("lent-parent", lent_parent),
 ];
 
 const TEMPLATE: &str = "GlobalResourcePermitTemplate";
@@ -54,7 +58,7 @@ pub fn activate(script: &mut Script, name: &str, mut spec: Value) -> Id {
     permit
 }
 
-fn end(script: &mut Script, permit: &Id) {
+pub fn end(script: &mut Script, permit: &Id) {
     let operation = script.dice.pick(&[Operation::Expire, Operation::Expire, Operation::Foreground]);
     script.act(User::Admin, operation(permit.clone()));
 }
@@ -69,10 +73,14 @@ fn limit(script: &mut Script) -> Id {
     script.id("ConfigMap", "limit")
 }
 
+/// Returns the spec of a template that replaces the values of existing objects.
+pub fn merging(targets: Vec<Value>) -> Value {
+    json!({"resources": [{"targets": targets, "policy": {"creation": "Merge", "force": true, "protect": false}}]})
+}
+
 /// Returns the spec of a template that replaces the version of [`limit`].
 fn raise(version: &str) -> Value {
-    let target = config_map("limit", json!({"version": version}));
-    json!({"resources": [{"targets": [target], "policy": {"creation": "Merge", "force": true, "protect": false}}]})
+    merging(vec![config_map("limit", json!({"version": version}))])
 }
 
 /// The value that returns after a permit is the last one that someone else has set.
@@ -234,19 +242,19 @@ fn permit_times(script: &mut Script) {
 fn secret_keys(script: &mut Script) {
     let path = script.path("credentials");
     let secret = |key: &str, value| object("Secret", &path, json!({"data": {key: value}}));
-    let merging = |target| {
+    let writing = |target| {
         let block = json!({"targets": [target], "policy": {"creation": "Merge", "force": true}});
         json!({"approvals": {"auto": true}, "resources": [block]})
     };
     let id = Id::new("Secret", &path);
     script.prepare([secret("own", "b2xk")]);
-    let permit = activate(script, "add", merging(secret("added", "bmV3")));
+    let permit = activate(script, "add", writing(secret("added", "bmV3")));
     script.expect(&id, json!({"data": {"own": "b2xk", "added": "bmV3"}}));
     end(script, &permit);
     script.expect(&id, json!({"data": {"own": "b2xk", "added": null}}));
     if script.is_strict() {
         script.never(&id, json!({"data": {"own": "bmV3"}}));
-        script.prepare([template(script, "replace", merging(secret("own", "bmV3")))]);
+        script.prepare([template(script, "replace", writing(secret("own", "bmV3")))]);
         script.apply(request(script, "replace"));
     }
 }
@@ -290,4 +298,72 @@ fn merged_access(script: &mut Script) {
     script.expect(&ids[0], json!({"subjects": [{"name": "dave"}]}));
     script.expect_not(&ids[0], json!({"subjects": [{"name": "carol"}]}));
     script.expect(&ids[1], json!({"data": {"own": "1", "added": null}}));
+}
+
+/// A denied permit grants nothing, and cannot be approved afterwards.
+fn denied_permit(script: &mut Script) {
+    script.exclude_restore();
+    let permit = script.id(PERMIT, "incident");
+    script.prepare([template(script, "incident", json!({"resources": [access()]}))]);
+    script.stays_missing(&script.id("RoleBinding", "access"));
+    script.apply(request(script, "incident"));
+    script.recover();
+    script.act(User::Admin, Operation::Deny(permit.clone()));
+    script.expect(&permit, in_phase("Denied"));
+    script.rejects(User::Admin, Operation::Approve(permit, Choice::First), "");
+}
+
+/// A template is available only in the namespaces that it selects, and only with parameters that its schema accepts.
+fn selected_namespaces(script: &mut Script) {
+    script.exclude_restore();
+    let schema = json!({"type": "object", "properties": {"user": {"type": "string", "enum": ["carol"]}}});
+    let text = role_binding("access", "edit", "{{ .params.user }}").to_string();
+    let spec = json!({
+        "approvals": {"auto": true}, "namespaceSelectors": [{"matchLabels": {"incident": "true"}}],
+        "paramSchema": schema, "resources": [{"template": text}],
+    });
+    let requesting = |script: &Script, user| {
+        let mut permit = request(script, "incident");
+        permit["spec"]["params"] = json!({"user": user});
+        Operation::Apply(permit)
+    };
+    script.prepare([template(script, "incident", spec)]);
+    script.recover();
+    script.rejects(User::Admin, requesting(script, "carol"), "not available");
+    script.apply(namespace(script.name, json!({"incident": "true"})));
+    script.recover();
+    script.rejects(User::Admin, requesting(script, "dave"), "user");
+    script.act(User::Admin, requesting(script, "carol"));
+    script.expect(&script.id("RoleBinding", "access"), json!({"subjects": [{"name": "carol"}]}));
+}
+
+/// A permit copies a Secret that its template has loaded and heals the copy, but does not show the value.
+fn loaded_secret(script: &mut Script) {
+    let values = json!({"data": {"key": "ZXhhbXBsZS1rZXk="}});
+    let source = json!({"apiVersion": "v1", "kind": "Secret", "name": "login", "index": "logins"});
+    let text = "{apiVersion: v1, kind: Secret, metadata: {name: copy}, data: {key: '{{ (index .context.resources.logins 0).data.key }}'}}";
+    let blocks = json!([{"template": text, "policy": {"protect": false}}]);
+    let copy = script.id("Secret", "copy");
+    script.prepare([object("Secret", &script.path("login"), values.clone())]);
+    let snapshot = |target| json!({"status": {"request": {"resources": [{"targets": [target]}]}}});
+    script.never(&script.id(PERMIT, "incident"), snapshot(values.clone()));
+    let permit = activate(script, "incident", json!({"context": {"resources": [source]}, "resources": blocks}));
+    script.expect(&permit, snapshot(json!({"kind": "Secret"})));
+    script.delete(&copy);
+    script.expect(&copy, values);
+    end(script, &permit);
+    script.expect_existence(&copy, false);
+}
+
+/// The parent that a permit has created ends with it, and its marked data stays.
+fn lent_parent(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let [data] = claims(script, ["data"]);
+    let objects = [role_binding(&script.path("access"), "edit", "carol"), data];
+    let [access, data] = objects.each_ref().map(Id::of);
+    let permit = activate(script, "incident", json!({"resources": [{"targets": [parent.declaring(&objects)]}]}));
+    script.expect_existence(&access, true);
+    script.mark(&data);
+    end(script, &permit);
+    [&access, &parent.id].into_iter().for_each(|id| script.expect_existence(id, false));
 }

@@ -5,7 +5,7 @@ use super::parent::{REPLICATION, with_condition};
 use super::script::{EPISODE, Script, blindness, outage, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{claim, config_map, namespace, object, role_binding, tenant_namespace};
-use crate::id::{CLAIM, EDITED, Id};
+use crate::id::{CLAIM, EDITED, GENERATED, Id};
 use crate::scenario::{Operation, Step, User};
 use serde_json::{Value, json};
 
@@ -24,6 +24,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("secret-updates", secret_updates),
     Episode::in_tenant("changing-protection", changing_protection),
     Episode::in_tenant("missing-namespace", missing_namespace),
+    Episode::in_tenant("reused-password", reused_password),
+    Episode::in_tenant("tenant-scope", tenant_scope),
+    Episode::in_tenant("loaded-sources", loaded_sources),
 ];
 
 /// The label of a namespace that the templates read.
@@ -32,7 +35,7 @@ const TIER: &str = "tier";
 const TYPO: &str = "typo";
 
 /// Returns a GlobalTenantResource for the tenant of an episode.
-fn replication(script: &Script, name: &str, blocks: Value) -> Value {
+pub fn replication(script: &Script, name: &str, blocks: Value) -> Value {
     let selector = json!({"matchLabels": {EPISODE: script.name}});
     let spec = json!({"resyncPeriod": "24h", "tenantSelector": selector, "resources": blocks});
     object(REPLICATION, &format!("{}-{name}", script.name), json!({"spec": spec}))
@@ -319,4 +322,66 @@ fn missing_namespace(script: &mut Script) {
         script.delete(&Id::new("Namespace", &name));
         script.expect_existence(&Id::new("Namespace", &name), false);
     }
+}
+
+/// Returns a block that generates the Secret `password`, and afterwards takes its value from the live object.
+pub fn reusing_block() -> Value {
+    let source = json!({"apiVersion": "v1", "kind": "Secret", "name": "password", "index": "old", "optional": true});
+    let key = "{{ if .old }}{{ (index .old 0).data.key }}{{ else }}{{ randAlphaNum 12 | b64enc }}{{ end }}";
+    let template = object("Secret", "password", json!({"data": {"key": key}})).to_string();
+    json!({"context": {"resources": [source]}, "generators": [{"template": template}], "policy": {"protect": false}})
+}
+
+/// A Secret that reuses its own value counts as data, so it stays in a namespace that leaves.
+fn reused_password(script: &mut Script) {
+    let [_, password] = copies(script, "Secret", "password");
+    let [_, copy] = copies(script, "ConfigMap", "settings");
+    script.apply(replication(script, "main", json!([reusing_block(), {"rawItems": [settings("1")]}])));
+    script.expect(&password, json!({"metadata": {"annotations": {GENERATED: "true"}}}));
+    script.stays(&password);
+    let value = json!({"data": {"key": "c2F2ZWQ="}});
+    script.patch(&password, value.clone());
+    script.expect(&password, value.clone());
+    script.apply(namespace(&script.second_namespace(), json!({})));
+    script.expect_existence(&copy, false);
+    script.expect(&password, value);
+}
+
+/// With the scope `Tenant`, an object is rendered once, and not into the namespace of another tenant.
+fn tenant_scope(script: &mut Script) {
+    let [home, moved] =
+        ["{{tenant.name}}", "{{tenant.name}}-b"].map(|it| config_map(&format!("{it}/settings"), json!({})));
+    let role = object("ClusterRole", "simulator-{{tenant.name}}", json!({}));
+    let mut manifest = replication(script, "main", json!([{"rawItems": [home, moved, role]}]));
+    manifest["spec"]["scope"] = "Tenant".into();
+    let [first, second] = copies(script, "ConfigMap", "settings");
+    let role = Id::new("ClusterRole", &format!("simulator-{}", script.name));
+    script.apply(manifest.clone());
+    [&first, &second, &role].into_iter().for_each(|id| script.expect_existence(id, true));
+    script.stays(&first);
+    script.give_away(&script.second_namespace());
+    script.expect_existence(&second, false);
+    script.lift();
+    script.delete(&Id::of(&manifest));
+    script.expect_existence(&role, false);
+}
+
+/// A member's replication loads objects of its own namespace, and none from outside its tenant.
+fn loaded_sources(script: &mut Script) {
+    let source = |namespace: &str, version| config_map(&format!("{namespace}/origin"), json!({"version": version}));
+    let loading = |script: &Script, namespace: &str| {
+        let reference =
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "origin", "namespace": namespace, "index": "all"});
+        let template = settings("{{ (index .all 0).data.version }}").to_string();
+        let block = json!({"context": {"resources": [reference]}, "generators": [{"template": template}]});
+        object("TenantResource", &script.path("main"), json!({"spec": {"resyncPeriod": "24h", "resources": [block]}}))
+    };
+    let ids = copies(script, "ConfigMap", "settings");
+    script.prepare([source(script.name, "own"), source("default", "foreign")]);
+    ids.iter().for_each(|id| script.never(id, json!({"data": {"version": "foreign"}})));
+    script.apply(loading(script, script.name));
+    ids.iter().for_each(|id| script.expect_version(id, "own"));
+    ids.iter().for_each(|id| script.stays(id));
+    script.apply(loading(script, "default"));
+    script.expect(&script.id("TenantResource", "main"), with_condition("Ready", "False"));
 }

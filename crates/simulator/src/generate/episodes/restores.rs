@@ -4,8 +4,9 @@ use super::Episode;
 use super::parent::{
     APPLICATION, Parent, deployment_of, in_phase, plain_shop, shop, shop_ids, versioned, with_condition,
 };
-use super::permits::activate;
+use super::permits::{activate, merging};
 use super::pools::{offer, pool_claim};
+use super::replications::{replication, reusing_block};
 use super::script::Script;
 use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, role_binding};
 use crate::id::{CONFIRM, EDITED, FORMER_TENANT, Id};
@@ -21,6 +22,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("restored-permit", restored_permit),
     Episode::in_tenant("restored-pool", restored_pool),
     Episode::in_tenant("restored-confinement", restored_confinement),
+    Episode::in_tenant("restored-password", restored_password),
+    Episode::new("restored-values", restored_values),
+    Episode::new("restored-loan", restored_loan),
 ];
 
 /// A restored workflow requests its approval again, and does not repeat a Job that has completed.
@@ -156,4 +160,60 @@ fn restored_confinement(script: &mut Script) {
         &Id::new("Namespace", script.name),
         json!({"metadata": {"labels": {FORMER_TENANT: has_left.then_some("true")}}}),
     );
+}
+
+/// A restored replication keeps the password that it has generated, and still manages its other objects.
+fn restored_password(script: &mut Script) {
+    let password = script.id("Secret", "password");
+    let version = |script: &Script, version| {
+        let items = [config_map("settings", json!({"version": version})), claim("data")];
+        replication(script, "main", json!([reusing_block(), {"rawItems": items}]))
+    };
+    let value = json!({"data": {"key": "c2F2ZWQ="}});
+    script.apply(version(script, "1"));
+    script.expect_existence(&password, true);
+    script.patch(&password, value.clone());
+    script.stays(&password);
+    script.restore();
+    script.apply(version(script, "2"));
+    script.expect_version(&script.id("ConfigMap", "settings"), "2");
+    script.expect(&password, value);
+}
+
+/// The values that a restored permit had replaced return, and those that it had added go.
+fn restored_values(script: &mut Script) {
+    let binding = |script: &Script, user| role_binding(&script.path("visitors"), "view", user);
+    let limit = |script: &Script, data| config_map(&script.path("limit"), data);
+    let second = script.second_namespace();
+    let own = [
+        binding(script, "dave"),
+        limit(script, json!({"version": "low"})),
+        namespace(&second, json!({"level": "restricted"})),
+    ];
+    let lent = vec![
+        binding(script, "carol"),
+        limit(script, json!({"version": "high", "added": "1"})),
+        namespace(&second, json!({"level": "privileged"})),
+    ];
+    let ids = own.each_ref().map(Id::of);
+    script.prepare(own);
+    ids.iter().for_each(|id| script.stays(id));
+    activate(script, "incident", merging(lent));
+    script.restore();
+    script.expect_not(&ids[0], json!({"subjects": [{"name": "carol"}]}));
+    script.expect(&ids[1], json!({"data": {"version": "low", "added": null}}));
+    script.expect(&ids[2], json!({"metadata": {"labels": {"level": "restricted"}}}));
+}
+
+/// The parent that a restored permit had created takes its access along, and leaves its data.
+fn restored_loan(script: &mut Script) {
+    let parent = Parent::pick(script);
+    let objects = [role_binding(&script.path("access"), "edit", "carol"), claim(&script.path("data"))];
+    let [access, data] = objects.each_ref().map(Id::of);
+    activate(script, "incident", json!({"resources": [{"targets": [parent.declaring(&objects)]}]}));
+    script.expect_existence(&access, true);
+    script.stays(&data);
+    script.restore();
+    [&parent.id, &access].into_iter().for_each(|id| script.expect_existence(id, false));
+    script.expect_existence(&data, true);
 }

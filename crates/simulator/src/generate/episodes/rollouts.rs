@@ -6,7 +6,7 @@ use super::parent::{
 };
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{annotated, claim, component, config_map, never_starting, policy, workload};
+use crate::generate::manifests::{annotated, claim, component, config_map, never_starting, object, policy, workload};
 use crate::id::{AUTO_ROLLBACK, CLAIM, EDITED, HOLD, Id, PAUSE, PUBLISH_VERSION, WAIT_FOR_HEALTH};
 use crate::scenario::{Operation, Promise, Step, User};
 use serde_json::{Value, json};
@@ -22,6 +22,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("rollback-period", rollback_period),
     Episode::new("paused-application", paused_application),
     Episode::new("revision-limit", revision_limit),
+    Episode::new("failed-first-version", failed_first_version),
+    Episode::new("crowded-rollback", crowded_rollback),
+    Episode::new("stopped-workload", stopped_workload),
 ];
 
 /// Returns a version whose workflow fails after it has applied its ConfigMap.
@@ -212,4 +215,68 @@ fn revision_limit(script: &mut Script) {
     script.expect_existence(&script.id("ApplicationRevision", "shop-v1"), false);
     script.act(User::Admin, Operation::Rollback(application));
     script.expect_version(&settings, "3");
+}
+
+/// A version that fails without a good predecessor stays, and succeeds once it recovers.
+fn failed_first_version(script: &mut Script) {
+    script.exclude_restore();
+    let (application, settings) = shop_ids(script);
+    let mut gated = web("1");
+    gated["spec"]["template"]["spec"]["nodeSelector"] = json!({"pool": "missing"});
+    script.apply(guarded(script, "1", gated));
+    script.expect_version(&settings, "1");
+    script.expect_not(&application, with_condition("Ready", "True"));
+    script.stays(&settings);
+    script.apply(guarded(script, "2", web("2")));
+    script.expect(&application, with_condition("Ready", "True"));
+}
+
+/// With `--semantics 0.5`, a rollback makes room under a quota by pruning the workloads of the replaced version, but no data.
+fn crowded_rollback(script: &mut Script) {
+    script.exclude_restore();
+    let (application, _) = shop_ids(script);
+    let [old, new] = ["old", "new"].map(|name| script.placed(workload("Deployment", name, "web:1")));
+    let data = claim(&script.path("data"));
+    for objects in [vec![old.clone()], vec![new.clone(), data.clone()]] {
+        script.apply(shop(script, json!({"components": [component("main", objects)]})));
+        script.expect(&application, in_phase("running"));
+    }
+    script.apply(object("ResourceQuota", &script.path("few"), json!({"spec": {"hard": {"pods": "1"}}})));
+    script.recover();
+    if script.is_strict() {
+        script.stays(&Id::of(&data));
+        script.act(User::Admin, Operation::Rollback(application));
+        script.expect(&Id::of(&old), json!({"status": {"readyReplicas": 1}}));
+        script.expect_existence(&Id::of(&new), false);
+    }
+}
+
+/// A version whose workload someone has scaled to zero is neither rolled back nor allowed to prune its data.
+fn stopped_workload(script: &mut Script) {
+    script.exclude_restore();
+    let (application, settings) = shop_ids(script);
+    let data = claim(&script.path("data"));
+    let version = |script: &Script, version, others: &[Value]| {
+        let mut web = web(version);
+        web["spec"].as_object_mut().and_then(|spec| spec.remove("replicas"));
+        let components = [versioned("settings", version), component("main", [&[web], others].concat())];
+        let manifest = annotated(shop(script, json!({"components": components})), AUTO_ROLLBACK, "30s");
+        annotated(manifest, "app.stanchion.dev/auto-rollback-period", "5m")
+    };
+    let scale = |script: &mut Script, replicas: u32| {
+        script.patch(&script.id("Deployment", "web"), json!({"spec": {"replicas": replicas}}));
+    };
+    script.apply(version(script, "1", std::slice::from_ref(&data)));
+    script.expect_existence(&Id::of(&data), true);
+    script.stays(&Id::of(&data));
+    script.apply(version(script, "2", &[]));
+    script.expect_version(&settings, "2");
+    script.never(&settings, json!({"data": {"version": "1"}}));
+    scale(script, 0);
+    script.add([seconds(300)]);
+    script.expect(&application, with_condition("Interrupted", "True"));
+    scale(script, 1);
+    script.lift();
+    script.add([seconds(300)]);
+    script.expect_existence(&Id::of(&data), false);
 }

@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::shop;
 use super::script::Script;
 use crate::generate::manifests::{claim, claim_of, config_map, namespace, object, pod, tenant_namespace, volume};
-use crate::id::{ANY, CLAIM, Id, TENANT};
+use crate::id::{ANY, CLAIM, Id, PROMOTE, PROTECTED_BY, TENANT};
 use crate::scenario::{Operation, Promise, Step, User};
 use serde_json::{Value, json};
 
@@ -19,22 +19,22 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("deprecated-rules", deprecated_rules),
     Episode::in_tenant("cordoned-tenant", cordoned_tenant),
     Episode::in_tenant("empty-metadata", empty_metadata),
+    Episode::in_tenant("resource-rules", resource_rules),
+    Episode::in_tenant("address-rules", address_rules),
+    Episode::in_tenant("default-classes", default_classes),
+    Episode::in_tenant("required-metadata", required_metadata),
+    Episode::in_tenant("reserved-names", reserved_names),
 ];
-
-fn deny(script: &mut Script, manifest: Value, words: &str) {
-    script.recover();
-    script.rejects(User::Member, Operation::Apply(manifest), words);
-}
 
 /// An owner creates namespaces only with the prefix, within the quota, and while the Tenant is not cordoned.
 fn new_namespaces(script: &mut Script) {
     let [third, fourth] = ["c", "d"].map(|suffix| tenant_namespace(&format!("{}-{suffix}", script.name), script.name));
     script.apply(script.tenant(json!({"cordoned": true})));
-    deny(script, third.clone(), "cordoned");
+    script.denies(third.clone(), "cordoned");
     script.apply(script.tenant(json!({"forceTenantPrefix": true, "namespaceOptions": {"quota": 3}})));
-    deny(script, tenant_namespace("unprefixed", script.name), "must start with");
+    script.denies(tenant_namespace("unprefixed", script.name), "must start with");
     script.apply_as_member(third.clone());
-    deny(script, fourth.clone(), "quota");
+    script.denies(fourth.clone(), "quota");
     script.act(User::Member, Operation::Delete(Id::of(&third)));
     script.expect_existence(&Id::of(&third), false);
     script.apply_as_member(fourth.clone());
@@ -54,14 +54,14 @@ fn workload_rules(script: &mut Script) {
         "nodeSelector": {"kubernetes.io/os": "linux"},
         "storageClasses": {"allowed": ["standard"]},
     })));
-    deny(script, pod(&script.path("web"), "images.example/web:latest"), "denied by registry rule");
-    deny(script, pod(&script.path("web"), "other.example/web:1"), "allowed rule");
+    script.denies(pod(&script.path("web"), "images.example/web:latest"), "denied by registry rule");
+    script.denies(pod(&script.path("web"), "other.example/web:1"), "allowed rule");
     let mut elsewhere = pod(&script.path("web"), "images.example/web:1");
     elsewhere["spec"]["nodeSelector"] = json!({"kubernetes.io/os": "windows"});
-    deny(script, elsewhere, "selector");
+    script.denies(elsewhere, "selector");
     let mut fast = claim(&script.path("data"));
     fast["spec"]["storageClassName"] = "fast".into();
-    deny(script, fast, "fast");
+    script.denies(fast, "fast");
     script.apply_as_member(pod(&script.path("web"), "images.example/web:1"));
     script.expect(&script.id("Pod", "web"), json!({"spec": {"nodeSelector": {"kubernetes.io/os": "linux"}}}));
 }
@@ -78,14 +78,13 @@ fn network_rules(script: &mut Script) {
         object("Ingress", &path, json!({"spec": {"rules": [rule]}}))
     };
     let [first, second] = [script.path("shop"), script.second_path("copy")].map(|path| ingress(path, "shop.example"));
-    deny(
-        script,
+    script.denies(
         object("Service", &script.path("web"), json!({"spec": {"type": "NodePort", "ports": [{"port": 80}]}})),
         "NodePort",
     );
-    deny(script, ingress(script.path("all"), "*.example"), "Wildcard denied");
+    script.denies(ingress(script.path("all"), "*.example"), "Wildcard denied");
     script.apply_as_member(first.clone());
-    deny(script, second.clone(), "already used");
+    script.denies(second.clone(), "already used");
     script.act(User::Member, Operation::Delete(Id::of(&first)));
     script.recover();
     script.apply_as_member(second);
@@ -101,7 +100,7 @@ fn tenant_volumes(script: &mut Script) {
     });
     let data = script.id(CLAIM, "data");
     script.prepare([own.clone(), foreign.clone()]);
-    deny(script, claim_of(&script.path("data"), &foreign), "cross-tenant");
+    script.denies(claim_of(&script.path("data"), &foreign), "cross-tenant");
     for phase in ["Bound", "Pending"] {
         script.apply_as_member(claim_of(&script.path("data"), &own));
         script.expect(&data, json!({"status": {"phase": phase}}));
@@ -118,7 +117,7 @@ fn metadata_rules(script: &mut Script) {
         json!({"namespaceSelector": selector, "enforce": {"metadata": [{"kinds": ["ConfigMap"], "labels": labels}]}});
     script.apply(script.tenant(json!({"rules": [rule]})));
     let labelled = |path: String, tier| object("ConfigMap", &path, json!({"metadata": {"labels": {"tier": tier}}}));
-    deny(script, labelled(script.path("settings"), "gold"), "gold");
+    script.denies(labelled(script.path("settings"), "gold"), "gold");
     for (manifest, team) in [
         (labelled(script.path("settings"), "silver"), Some(script.name)),
         (labelled(script.second_path("settings"), "gold"), None),
@@ -133,7 +132,7 @@ fn namespace_labels(script: &mut Script) {
     script.apply(script.tenant(json!({"namespaceOptions": {"forbiddenLabels": {"denied": ["billing"]}}})));
     let name = format!("{}-c", script.name);
     let id = Id::new("Namespace", &name);
-    deny(script, namespace(&name, json!({"billing": "free"})), "billing");
+    script.denies(namespace(&name, json!({"billing": "free"})), "billing");
     script.add([Step::Do(User::Member, Operation::Apply(namespace(&name, json!({}))))]);
     // Admission sets the reference. A namespace that is restored before its Tenant does not get it back.
     script.promise(Promise::Is(id.clone(), json!({"metadata": {"ownerReferences": [{"name": script.name}]}})));
@@ -163,8 +162,8 @@ fn scheduling_rules(script: &mut Script) {
     sized["spec"]["containers"][0]["resources"] = json!({"requests": {"cpu": "10m"}});
     let mut scheduled = sized.clone();
     scheduled["spec"]["schedulerName"] = "custom".into();
-    deny(script, plain.clone(), "BestEffort");
-    deny(script, scheduled, "custom");
+    script.denies(plain.clone(), "BestEffort");
+    script.denies(scheduled, "custom");
     script.apply_as_member(sized);
     script.apply(plain);
 }
@@ -180,12 +179,11 @@ fn deprecated_rules(script: &mut Script) {
     let service = |script: &Script, key: &str, value: Value| {
         object("Service", &script.path("web"), json!({"spec": {"ports": [{"port": 80}], key: value}}))
     };
-    deny(script, pod(&script.path("web"), "other.example/web:latest"), "other.example");
-    deny(script, pod(&script.path("web"), "images.example/web:1"), "IfNotPresent");
-    deny(script, service(script, "type", json!("LoadBalancer")), "LoadBalancer");
-    deny(script, service(script, "externalIPs", json!(["192.0.2.99"])), "192.0.2");
-    deny(
-        script,
+    script.denies(pod(&script.path("web"), "other.example/web:latest"), "other.example");
+    script.denies(pod(&script.path("web"), "images.example/web:1"), "IfNotPresent");
+    script.denies(service(script, "type", json!("LoadBalancer")), "LoadBalancer");
+    script.denies(service(script, "externalIPs", json!(["192.0.2.99"])), "192.0.2");
+    script.denies(
         object("Ingress", &script.path("web"), json!({"spec": {"rules": [{"host": "other.example"}]}})),
         "other.example",
     );
@@ -199,7 +197,7 @@ fn cordoned_tenant(script: &mut Script) {
     let id = Id::of(&settings);
     script.apply_as_member(settings);
     script.apply(script.tenant(json!({"cordoned": true})));
-    deny(script, config_map(&script.second_path("settings"), json!({})), "cordoned");
+    script.denies(config_map(&script.second_path("settings"), json!({})), "cordoned");
     let edit = Operation::Tamper(id.clone(), json!({"data": {"version": "2"}}));
     for operation in [edit.clone(), Operation::Delete(id.clone()), Operation::Delete(Id::new("Namespace", script.name))]
     {
@@ -222,4 +220,118 @@ fn empty_metadata(script: &mut Script) {
         }
         script.expect(&Id::of(&manifest), json!({"metadata": {"labels": {"team": null}}}));
     }
+}
+
+/// Rules give a Pod its requests and limits, and restrict its pull policy.
+fn resource_rules(script: &mut Script) {
+    script.exclude_restore();
+    let resources = json!({
+        "requests": {"cpu": {"policy": "Default", "value": "10m"}, "memory": {"policy": "Default", "value": "8Mi"}},
+        "limits": {"cpu": {"policy": "Remove"}, "memory": {"policy": "Ratio", "value": "2"}},
+    });
+    let registries = json!([{"exp": "^images.example/", "policy": ["IfNotPresent"]}]);
+    let workloads = json!({"targets": ["pod/containers"], "resources": resources, "registries": registries});
+    script.apply(script.tenant(json!({"rules": [{"enforce": {"action": "allow", "workloads": workloads}}]})));
+    let limited = |script: &Script, limits| {
+        let mut web = pod(&script.path("web"), "images.example/web:1");
+        web["spec"]["containers"][0]["resources"] = json!({"requests": {"memory": "8Mi"}, "limits": limits});
+        web
+    };
+    script.denies(pod(&script.path("web"), "images.example/web:latest"), "pullPolicy");
+    script.denies(limited(script, json!({"memory": "17Mi"})), "memory");
+    script.apply_as_member(limited(script, json!({"cpu": "1"})));
+    let expected = json!({"requests": {"memory": "8Mi"}, "limits": {"cpu": null, "memory": "16Mi"}});
+    script.expect(&script.id("Pod", "web"), json!({"spec": {"containers": [{"resources": expected}]}}));
+}
+
+/// Rules allow only some hosts, addresses and ports.
+fn address_rules(script: &mut Script) {
+    let hostnames = json!([{"exp": "[.]shop[.]example$"}]);
+    let services = json!({
+        "loadBalancers": {"cidrs": ["192.0.2.0/28"]},
+        "nodePorts": {"ports": [{"from": 30100, "to": 30110}]},
+        "externalNames": {"hostnames": hostnames},
+    });
+    let enforce =
+        json!({"action": "allow", "services": services, "ingress": {"types": ["Ingress"], "hostnames": hostnames}});
+    script.apply(script.tenant(json!({"rules": [{"enforce": enforce}]})));
+    let manifests = |script: &Script, host: &str, address: &str, port: u32| {
+        let service = |name, spec| object("Service", &script.path(name), json!({"spec": spec}));
+        let ports = |port| json!([{"port": 80, "nodePort": port}]);
+        [
+            object("Ingress", &script.path("web"), json!({"spec": {"rules": [{"host": host}]}})),
+            service("name", json!({"type": "ExternalName", "externalName": host})),
+            service("node", json!({"type": "NodePort", "ports": ports(port)})),
+            service("public", json!({"type": "LoadBalancer", "loadBalancerIP": address, "ports": ports(30100)})),
+        ]
+    };
+    let denied = manifests(script, "other.example", "192.0.2.16", 30111);
+    for (manifest, words) in denied.into_iter().zip(["other.example", "other.example", "30111", "192.0.2.16"]) {
+        script.denies(manifest, words);
+    }
+    manifests(script, "www.shop.example", "192.0.2.15", 30110).into_iter().for_each(|it| script.apply_as_member(it));
+}
+
+/// A claim and a Pod get the default classes of their tenant, and may name only the selected ones.
+fn default_classes(script: &mut Script) {
+    script.exclude_restore();
+    let [default, selected, other] = ["default", "selected", "other"].map(|it| format!("{}-{it}", script.name));
+    let priority = |name, labels| object("PriorityClass", name, json!({"metadata": {"labels": labels}, "value": 7}));
+    let storage = object("StorageClass", &default, json!({"provisioner": "none.example/disk"}));
+    let labels = json!({TENANT: script.name});
+    script.prepare([
+        storage,
+        priority(&default, json!({})),
+        priority(&selected, labels.clone()),
+        priority(&other, json!({})),
+    ]);
+    let classes = json!({"default": default, "matchLabels": labels});
+    script.apply(script.tenant(json!({"storageClasses": classes, "priorityClasses": classes})));
+    let prioritized = |script: &Script, class: &str| {
+        let mut manifest = pod(&script.path("urgent"), "web:1");
+        manifest["spec"]["priorityClassName"] = class.into();
+        manifest
+    };
+    script.denies(prioritized(script, &other), &other);
+    for manifest in [prioritized(script, &selected), pod(&script.path("web"), "web:1"), claim(&script.path("data"))] {
+        script.apply_as_member(manifest);
+    }
+    script.expect(&script.id("Pod", "web"), json!({"spec": {"priorityClassName": default, "priority": 7}}));
+    script.expect(&script.id(CLAIM, "data"), json!({"spec": {"storageClassName": default}}));
+}
+
+/// An object and a namespace need the labels that the Tenant requires, and no member may claim a controller's label.
+fn required_metadata(script: &mut Script) {
+    // A restore would reject the objects that are older than the rule.
+    script.exclude_restore();
+    let labels = json!({"team": {"required": true, "values": [{"exact": ["solar"]}]}});
+    let rule = json!({"enforce": {"action": "allow", "metadata": [{"kinds": ["Secret"], "labels": labels}]}});
+    let options = json!({"requiredMetadata": {"labels": {"team": "^solar$"}}});
+    script.apply(script.tenant(json!({"rules": [rule], "namespaceOptions": options})));
+    let manifests = |script: &Script, mut labels: Value| {
+        let secret = object("Secret", &script.path("login"), json!({"metadata": {"labels": labels}}));
+        labels[TENANT] = script.name.into();
+        [secret, namespace(&format!("{}-c", script.name), labels)]
+    };
+    for labels in [json!({}), json!({"team": "wind"})] {
+        manifests(script, labels).into_iter().for_each(|manifest| script.denies(manifest, "team"));
+    }
+    let forged = json!({"metadata": {"labels": {PROTECTED_BY: "replications"}}});
+    script.denies(object("ConfigMap", &script.path("settings"), forged), "controller");
+    manifests(script, json!({"team": "solar"})).into_iter().for_each(|manifest| script.apply_as_member(manifest));
+}
+
+/// An owner cannot create a protected namespace, join a missing tenant or promote a ServiceAccount without permission.
+fn reserved_names(script: &mut Script) {
+    let configuration = |spec| object("CapsuleConfiguration", "default", json!({"spec": spec}));
+    script.apply(configuration(json!({"protectedNamespaceRegex": "-admin$"})));
+    script.denies(tenant_namespace(&format!("{}-admin", script.name), script.name), "not allowed");
+    script.denies(tenant_namespace(&format!("{}-c", script.name), "missing"), "missing");
+    for label in [PROMOTE, "owner.projectcapsule.dev/promote"] {
+        let account = object("ServiceAccount", &script.path("robot"), json!({"metadata": {"labels": {label: "true"}}}));
+        script.denies(account, "disabled");
+    }
+    script.apply(configuration(json!({})));
+    script.recover();
+    script.apply_as_member(tenant_namespace(&format!("{}-admin", script.name), script.name));
 }

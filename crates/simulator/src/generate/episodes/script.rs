@@ -18,6 +18,8 @@ pub struct Script {
     /// The name of the episode, its first namespace and its Tenant.
     pub name: &'static str,
     pub dice: Dice,
+    /// Whether the promises hold only with `--retain-volumes`.
+    pub needs_retention: bool,
     semantics: Semantics,
     fault_dice: Dice,
     /// The chance in percent that the work for an operation meets a fault.
@@ -31,7 +33,17 @@ pub struct Script {
 impl Script {
     pub fn new(name: &'static str, semantics: Semantics, dice: Dice, fault_dice: Dice, fault_chance: u32) -> Self {
         let steps = vec![Step::Episode(name.to_owned())];
-        Script { name, dice, semantics, fault_dice, fault_chance, steps, is_recovered: false, is_restorable: true }
+        Script {
+            name,
+            dice,
+            needs_retention: false,
+            semantics,
+            fault_dice,
+            fault_chance,
+            steps,
+            is_recovered: false,
+            is_restorable: true,
+        }
     }
 
     /// Creates the namespace of the episode, or its Tenant with two namespaces.
@@ -219,6 +231,12 @@ impl Script {
     pub fn lift(&mut self) {
         self.recover();
         self.promise(Promise::Lift);
+    }
+
+    /// Promises that the server rejects a manifest of the member after a recovery.
+    pub fn denies(&mut self, manifest: Value, words: &str) {
+        self.recover();
+        self.rejects(User::Member, Operation::Apply(manifest), words);
     }
 
     /// Promises that the server rejects an operation now, with a message that contains some words.

@@ -15,6 +15,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("terminating-claim", terminating_claim),
     Episode::new("changed-retention", changed_retention),
     Episode::in_tenant("released-volume", released_volume),
+    Episode::new("orphaned-volume", orphaned_volume),
 ];
 
 /// The Secret of several held claims stays until the last of them is approved.
@@ -116,4 +117,18 @@ fn released_volume(script: &mut Script) {
 
 fn with_phase(phase: &str) -> Value {
     json!({"status": {"phase": phase}})
+}
+
+/// A Secret stays with the volume of its component, even if that was orphaned in an earlier edit.
+fn orphaned_volume(script: &mut Script) {
+    // The backup has no volumes.
+    script.exclude_restore();
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    parent.orphans = vec![script.name];
+    let secret = password(script, "password");
+    parent.deploy(script, &[secret.clone(), volume(script.name)]);
+    script.stays(&Id::of(&secret));
+    parent.deploy(script, &[secret]);
+    parent.deploy(script, &[]);
+    parent.expect_held(script, "password", "ClaimsRemain");
 }

@@ -66,6 +66,7 @@ pub fn scenario(seed: u64, workload: &Workload) -> Scenario {
         target,
         semantics: Semantics::V0_4,
         authenticates: false,
+        retains_volumes: false,
         has_history: workload.has_history,
         ineffective: 0,
         steps,

@@ -33,7 +33,20 @@ pub fn scenario(seed: u64, allowed: &[Group]) -> (Vec<Group>, Scenario) {
     steps.extend(schedule::steps(schedule, &mut users, pace));
     let target = Actor::Manager;
     let authenticates = groups.contains(&Group::Authors);
-    (groups, Scenario { seed, topology, target, semantics, authenticates, has_history: true, ineffective: 0, steps })
+    (
+        groups,
+        Scenario {
+            seed,
+            topology,
+            target,
+            semantics,
+            authenticates,
+            retains_volumes: false,
+            has_history: true,
+            ineffective: 0,
+            steps,
+        },
+    )
 }
 
 /// Chooses one kind of parent for certain, so that the operations of a seed often concern the same objects.
