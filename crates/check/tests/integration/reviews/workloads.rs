@@ -242,3 +242,47 @@ fn an_existing_claim_is_not_known_to_have_the_same_data() {
         expect(&edit(APPLICATION, &old, &new), LEFT, is_left);
     }
 }
+
+#[test]
+fn each_container_has_its_own_paths() {
+    let old = mounting_job("migrate", "data")
+        .replace("volumes: [", "volumes: [{name: t, emptyDir: {}}, {name: c, configMap: {name: c}}, ")
+        .replace("containers: [", "containers: [{name: b, image: b, volumeMounts: [{mountPath: /v, name: v}]}, ");
+    for (mounts, is_left) in [
+        ("{name: t, mountPath: /v}", true),
+        ("{name: v, mountPath: /v, subPath: a}", true),
+        ("{name: v, mountPath: /w}", true),
+        ("{name: v, mountPath: /v}, {name: t, mountPath: /v/db}", true),
+        ("{name: v, mountPath: /v}, {name: v, mountPath: /v/db, subPath: db}", false),
+        ("{name: v, mountPath: /v}, {name: c, mountPath: /v/settings}", false),
+        ("{name: v, mountPath: /v}, {name: t, mountPath: /var}", false),
+        ("", false),
+    ] {
+        expect(&edit(APPLICATION, &old, &old.replace("{name: v, mountPath: /v}", mounts)), LEFT, is_left);
+    }
+    expect(&edit(APPLICATION, &old, &old.replace("name: a,", "name: renamed,")), LEFT, false);
+}
+
+#[test]
+fn a_restored_claim_replaces_only_the_storage_at_its_path() {
+    let restored = CLAIM.replace(": data", ": movies").replace("spec: {", "spec: {volumeName: v, ");
+    let old = mounting_job("migrate", "data");
+    let beside = mounting_job("migrate", "movies").replace("/v}", "/movies}, {name: t, mountPath: /v}");
+    let beside = beside.replace("volumes: [", "volumes: [{name: t, emptyDir: {}}, ");
+    expect(&edit(APPLICATION, &old, &format!("{restored}---\n{beside}")), LEFT, true);
+    let renamed = database().replace("name: db", "name: orders");
+    let new = format!("{renamed}---\n{restored}---\n{}", mounting_job("media", "movies"));
+    expect(&edit(APPLICATION, &database(), &new), LEFT, true);
+}
+
+#[test]
+fn a_renamed_workload_can_leave_a_host_path_behind() {
+    let pod = |name: &str, path: &str| {
+        let container = "{name: a, image: a, volumeMounts: [{name: v, mountPath: /v}]}";
+        let spec = format!("{{containers: [{container}], volumes: [{{name: v, hostPath: {{path: {path}}}}}]}}");
+        format!("{{apiVersion: v1, kind: Pod, metadata: {{name: {name}}}, spec: {spec}}}")
+    };
+    for (new, is_left) in [(pod("b", "/srv/b"), true), (pod("b", "/srv/a"), false), (CONFIG_MAP.to_owned(), false)] {
+        expect(&edit(APPLICATION, &pod("a", "/srv/a"), &new), LEFT, is_left);
+    }
+}
