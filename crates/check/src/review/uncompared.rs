@@ -97,18 +97,21 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     if kinds.iter().all(|kind| matches!(kind, Opaque::Excluded | Opaque::Clusters)) {
         return false;
     }
-    let has_only_variables = matches!(kinds.first(), Some(Opaque::Variables | Opaque::Lookup));
-    let is_input = |field: &String| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
+    // The rendering shows the effect of a value, except on the objects that a placeholder hides.
+    let shows_values = |other: &Deployer| match kinds.first() {
+        Some(Opaque::Variables) => has_same_essence(other, deployer),
+        first => first == Some(&Opaque::Lookup),
+    };
+    let is_input = |field: &str, other: &Deployer| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
         // The Applications of an ApplicationSet are deployers of their own.
         ["spec", "template", "spec", "source" | "sources", ..] => false,
-        // The rendering shows the effect of a known value, and `of_values` reports an unknown one.
-        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !has_only_variables,
+        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !shows_values(other),
         ["spec", ..] => true,
         _ => false,
     };
     let is_same = |other: &&Deployer| {
         (&other.opaque, other.extent, &other.inputs) == (kinds, deployer.extent, &deployer.inputs)
-            && !changed_fields(&other.object, &deployer.object).iter().any(is_input)
+            && !changed_fields(&other.object, &deployer.object).iter().any(|field| is_input(field, other))
     };
     !others.iter().any(is_same)
         || edits.files.iter().any(|(path, _)| reads(deployer, path))
@@ -173,9 +176,13 @@ fn is_only_tuned(old: &Deployer, new: &Deployer, edits: &Edits) -> bool {
         [before, after] => before.essence.is_some() && before.essence == after.essence,
         _ => false,
     };
-    harmless::essence(spec_of(&old.object)) == harmless::essence(spec_of(&new.object))
+    has_same_essence(old, new)
         && edits.files.iter().all(|(file, states)| !reads(old, file) || is_tuned(states))
         && edits.used_by(&old.object, old.home()).is_empty()
+}
+
+fn has_same_essence(one: &Deployer, other: &Deployer) -> bool {
+    harmless::essence(spec_of(&one.object)) == harmless::essence(spec_of(&other.object))
 }
 
 /// Returns whether a removed deployer may do more with the new files than prune the objects that its build lacks.

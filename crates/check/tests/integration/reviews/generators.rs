@@ -243,3 +243,16 @@ fn a_template_that_only_prints_the_cluster_is_evaluated() {
     let report = review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", CONFIG_MAP)]);
     expect(&report, r#""action":"orphan""#, true);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_value_may_affect_the_objects_that_a_placeholder_hides() {
+    let claim = ["{{ if eq .Values.cluster `prod` }}\n", &CLAIM.replace("data}", "'{{ .Values.name }}'}"), "{{ end }}"];
+    let source = "path: chart, helm: {valuesObject: {cluster: '{{ .name }}', name: one, image: {tag: v1}}}";
+    let set = cluster_set(source, "").replace("syncPolicy: {}", "syncPolicy: {automated: {prune: true}}");
+    let files = [CHART, (TEMPLATE, &claim.concat()), ("chart/templates/b.yaml", CONFIG_MAP), ("set.yaml", &set)];
+    for (from, to, is_unknown) in [("name: one", "name: two", true), ("tag: v1", "tag: v2", false)] {
+        let report = review(&files, &[("set.yaml", &set.replace(from, to))]);
+        assert_eq!(severities(&report, "placeholders"), Vec::from_iter(is_unknown.then_some("warning")), "{report}");
+    }
+}

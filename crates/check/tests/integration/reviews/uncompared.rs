@@ -128,11 +128,12 @@ fn a_variable_is_followed_through_the_objects_that_pass_it_on() {
 #[test]
 #[ignore = "needs helm"]
 fn a_chart_is_not_compared_if_it_changes_while_a_value_is_unknown() {
-    let release = format!("{RELEASE}  values: {{stage: '${{V}}', tag: one}}");
+    let release = format!("{RELEASE}  values: {{stage: '${{V}}', claim: small, image: {{tag: one}}}}");
     let files = [&with_variables(&release)[..], &[CHART, (TEMPLATE, CLAIM)]].concat();
     let conditional = format!("{{{{ if ne .Values.stage \"prod\" }}}}\n{CLAIM}{{{{ end }}}}");
     expect(&review(&files, &[(TEMPLATE, &conditional)]), "not compared: HelmRelease", true);
     expect(&review(&files, &[("apps/a.yaml", &release.replace("one", "two"))]), "not compared", false);
+    expect(&review(&files, &[("apps/a.yaml", &release.replace("small", "large"))]), "not compared: HelmRelease", true);
 }
 
 #[test]
