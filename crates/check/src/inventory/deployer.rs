@@ -1,6 +1,6 @@
 //! Deployers: their settings, their sources and their parents.
 
-use super::{Interim, Listing, Method, Opaque, Packaging, Update};
+use super::{Interim, Listing, Method, Opaque, Packaging, Site, Update};
 use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
 use crate::proof::Doubt;
@@ -37,13 +37,6 @@ impl Tool {
             Tool::User | Tool::Helm => None,
         }
     }
-}
-
-/// Where objects are applied together: a cluster, or else a directory, an overlay or a chart.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Site {
-    pub name: String,
-    pub is_cluster: bool,
 }
 
 /// How many of a deployer's objects are known.
@@ -137,8 +130,7 @@ fn argo_options(object: &Value) -> impl Iterator<Item = &str> {
 impl Deployer {
     /// Returns the deployer of a root that belongs to no cluster.
     pub fn root(name: &str) -> Self {
-        let site = Site { name: name.to_owned(), is_cluster: false };
-        Deployer { name: name.to_owned(), site, ..Deployer::default() }
+        Deployer { name: name.to_owned(), site: Site::of_root(name), ..Deployer::default() }
     }
 
     /// Returns the name by which it is recognized in another revision. The roots of a site share one, because their files

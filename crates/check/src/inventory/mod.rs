@@ -12,9 +12,10 @@ mod removal;
 mod request;
 mod retained;
 pub(crate) mod servers;
+mod site;
 
 pub(crate) use deployer::{
-    Deployer, Extent, Site, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_have_flux_option,
+    Deployer, Extent, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_have_flux_option,
 };
 pub(crate) use interim::{Interim, Removed};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
@@ -23,6 +24,7 @@ pub(crate) use release::release_name;
 pub(crate) use removal::{Removal, has_keep_policy};
 pub(crate) use request::{Method, Request, Update};
 pub(crate) use retained::Retained;
+pub(crate) use site::{Site, UNKNOWN_CLUSTER, excludes_some};
 
 use crate::coverage::Coverage;
 use crate::finding::Finding;

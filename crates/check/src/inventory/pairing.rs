@@ -163,8 +163,8 @@ impl<'a> Pairing<'a> {
         respelled.or(self.renamed.get(&old.site)).copied().unwrap_or(&old.site)
     }
 
-    /// Finds the deployers whose destination may be the same cluster under another spelling. The server of a name or of a
-    /// kubeconfig is unknown. Both are taken for one cluster, because that hides no deletion.
+    /// Finds the deployers whose destination may be the same cluster under another spelling. The server of a name, a
+    /// selector or a kubeconfig is unknown. Both are taken for one cluster, because that hides no deletion.
     fn follow_destinations(&mut self, old: Revision<'a>, new: Revision<'a>) {
         let can_move = |deployer: &&Deployer| is_remote(deployer) || matches!(deployer.tool, Tool::Flux | Tool::Helm);
         let mut current: HashMap<_, Vec<&'a Deployer>> = HashMap::new();
@@ -174,10 +174,18 @@ impl<'a> Pairing<'a> {
         let server = |deployer: &'a Deployer| {
             given(&deployer.object, &["spec", "destination", "server"]).map(|url| url.trim_end_matches('/'))
         };
+        let taken: HashSet<_> = old.deployers.iter().map(|before| (&before.site, &before.name)).collect();
         for before in old.deployers.iter().map(Arc::as_ref).filter(can_move) {
             let key = (before.parent.as_deref().map(|parent| self.site(parent)), &before.name);
-            let Some([after]) = current.get(&key).map(Vec::as_slice) else { continue };
+            // The generators of one ApplicationSet can yield one name for several selections of clusters.
+            let mut namesakes = current.get(&key).cloned().unwrap_or_default();
+            namesakes.retain(|after| after.site == before.site || !taken.contains(&(&after.site, &after.name)));
+            if namesakes.len() > 1 {
+                namesakes.retain(|after| after.site.is_selection() && after.object == before.object);
+            }
+            let [after] = namesakes[..] else { continue };
             let may_be_same = match (server(before), server(after)) {
+                _ if before.site.is_selection() && after.site.is_selection() => true,
                 (Some(old_url), Some(new_url)) => old_url == new_url,
                 (old_url, new_url) => old_url.or(new_url).is_some(),
             };

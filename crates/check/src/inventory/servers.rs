@@ -6,6 +6,7 @@
 use super::{Entry, Identity, Site, identity};
 use crate::input::{is_crd, type_of};
 use crate::platform;
+use crate::proof::Doubt;
 use object::Value;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -111,6 +112,8 @@ impl<'a> Planner<'a> {
         let (deployer, object) = (self.entries[position].deployer, self.value(position));
         if cluster.is_none_or(|cluster| deployer.site == *cluster) {
             Some(Rank::Own)
+        } else if deployer.doubt <= Some(Doubt::ClusterSelector) && cluster.is_some_and(|it| deployer.site.covers(it)) {
+            Some(Rank::Inherited)
         } else if !deployer.site.is_cluster && deployer.doubt.is_none() {
             Some(Rank::Named)
         } else {
@@ -157,6 +160,8 @@ impl<'a> Planner<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     Own,
+    /// It is deployed to a wider selection of clusters.
+    Inherited,
     /// The user has named it as a root of its own.
     Named,
     /// It is the only source of a schema.

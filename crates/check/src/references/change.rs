@@ -38,7 +38,7 @@ pub(super) struct History<'a> {
     settings: &'a Settings,
     /// The previous objects, by their current sites.
     before: HashMap<&'a Site, Objects<'a>>,
-    deleted: HashSet<(&'a Site, Name<'a>)>,
+    deleted: HashMap<Name<'a>, Vec<&'a Site>>,
     /// The current objects outside of clusters. Any of their roots may be applied to the same cluster.
     unplaced: HashSet<Name<'a>>,
     /// The previous and the current objects in the files that nothing deploys.
@@ -47,14 +47,12 @@ pub(super) struct History<'a> {
 
 impl<'a> History<'a> {
     pub fn new(change: Change<'a>, new: Revision<'a>, settings: &'a Settings) -> Self {
-        let mut before = HashMap::new();
-        for entry in change.old.entries.iter().filter(|entry| !entry.deployer.is_unreached()) {
-            let site = change.pairing.site(entry.deployer);
-            before.entry(site).or_insert_with(|| Objects::new(site)).add(*entry);
-        }
-        let mut deleted = HashSet::new();
+        let before = Objects::by_site(change.old, |deployer| change.pairing.site(deployer));
+        let mut deleted: HashMap<Name, Vec<&Site>> = HashMap::new();
         for (site, Entry { manifest, .. }) in change.deleted {
-            deleted.extend(names_of_binding(&manifest.value).chain([name(manifest)]).map(|name| (*site, name)));
+            for name in names_of_binding(&manifest.value).chain([name(manifest)]) {
+                deleted.entry(name).or_default().push(site);
+            }
         }
         let leftovers = [change.old, new].map(|revision| {
             let unused = revision.entries.iter().filter(|entry| entry.deployer.is_unused());
@@ -78,7 +76,7 @@ impl<'a> History<'a> {
         if !exists && !now.site.is_cluster && (!self.settings.reviews || self.unplaced.contains(&target)) {
             return None;
         }
-        if !exists && self.deleted.contains(&(now.site, target)) {
+        if !exists && self.deleted.get(&target).into_iter().flatten().any(|site| site.may_overlap(now.site)) {
             return Some(format!("this change removes {kind} {name}"));
         }
         if !self.settings.reviews || is_accepted(self.settings, user.manifest, now.site) {

@@ -37,9 +37,9 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
     }
     let history = change.map(|change| History::new(change, revision, settings));
     let mut found = Vec::new();
+    let mut by_site = Objects::by_site(revision, |deployer| &deployer.site);
     for (site, members) in sites {
-        let mut objects = Objects::new(site);
-        members.iter().for_each(|(_, entry)| objects.add(*entry));
+        let Some(mut objects) = by_site.remove(site) else { continue };
         let references: Vec<_> =
             members.iter().map(|(_, entry)| references(&entry.manifest.value, settings.reviews)).collect();
         for ((_, entry), references) in members.iter().zip(&references) {
@@ -102,7 +102,7 @@ fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
 /// starts the names of objects with that of their release.
 pub(crate) fn may_be_shared(entry: &Entry, revision: Revision) -> bool {
     let own @ [_, namespace, own_name] = name(entry.manifest);
-    let is_other = |other: &Deployer| other.site == entry.deployer.site && other.name != entry.deployer.name;
+    let is_other = |other: &Deployer| other.site.may_overlap(&entry.deployer.site) && other.name != entry.deployer.name;
     let may_create = |other: &Deployer| {
         other.tool != Tool::User && may_create_in(other, namespace) && own_name.starts_with(other.object.name())
     };
@@ -134,8 +134,22 @@ impl<'a> Objects<'a> {
         Objects { site, by_name: HashMap::new(), used: HashSet::new() }
     }
 
-    fn add(&mut self, entry: Entry<'a>) {
-        self.by_name.entry(name(entry.manifest)).or_default().push(entry);
+    /// Returns the deployed objects that each site is known to have. Those of wider selections of clusters come first.
+    fn by_site(revision: Revision<'a>, site_of: impl Fn(&'a Deployer) -> &'a Site) -> HashMap<&'a Site, Self> {
+        let mut members: BTreeMap<&Site, Vec<Entry>> = BTreeMap::new();
+        for entry in revision.entries.iter().filter(|entry| !entry.deployer.is_unreached()) {
+            members.entry(site_of(entry.deployer)).or_default().push(*entry);
+        }
+        let selections = Vec::from_iter(members.iter().filter(|(site, _)| site.is_selection()));
+        let mut all = HashMap::new();
+        for (&site, own) in &members {
+            let objects = all.entry(site).or_insert_with(|| Objects::new(site));
+            let wider = selections.iter().filter(|(other, _)| **other != site && other.covers(site));
+            for entry in wider.flat_map(|(_, entries)| *entries).chain(own) {
+                objects.by_name.entry(name(entry.manifest)).or_default().push(*entry);
+            }
+        }
+        all
     }
 
     fn resolve(&self, user: &Entry, reference: &Reference) -> Resolution {
@@ -164,7 +178,9 @@ impl<'a> Objects<'a> {
 
     /// Explains why an absent object is probably a mistake, whatever the previous revision had.
     fn absence(&self, target @ [kind, namespace, name]: Name, revision: Revision) -> Option<String> {
-        if !self.site.is_cluster {
+        let may_provide =
+            |other: &Entry| self::name(other.manifest) == target && other.deployer.site.may_overlap(self.site);
+        if !self.site.is_cluster || self.site.is_selection() && revision.entries.iter().any(may_provide) {
             return None;
         }
         let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
@@ -175,8 +191,9 @@ impl<'a> Objects<'a> {
             return Some(format!("the cluster's objects have no {kind} {name}; did you mean {similar}?"));
         }
         let is_generated = |other: &Name| other[..2] == ["StatefulSet", namespace] && name.contains(other[2]);
-        let has_unknown =
-            || revision.deployers.iter().any(|other| other.site == *self.site && may_create_in(other, namespace));
+        let has_unknown = || {
+            revision.deployers.iter().any(|other| may_create_in(other, namespace) && other.site.may_overlap(self.site))
+        };
         let is_missing = kind == CLAIM && !has_unknown() && !self.by_name.keys().any(is_generated);
         is_missing.then(|| format!("the cluster's objects have no {kind} {name}, so the Pod waits until it exists"))
     }

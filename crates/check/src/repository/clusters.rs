@@ -1,13 +1,12 @@
 //! Decides which roots are deployed and to which cluster, and assembles the result.
 
-use super::deployments::{Deployments, Node, site_below};
+use super::deployments::{Deployments, Node};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
 use super::{Build, Built, Context, argo, flux, helm, interim, marks, snapshot, source_paths};
 use crate::finding::{Finding, Severity};
-use crate::input::Manifest;
-use crate::input::files;
+use crate::input::{Manifest, files, pod_spec_path};
 use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::proof::{Doubt, Judgement};
 use std::collections::{HashMap, HashSet};
@@ -90,7 +89,7 @@ pub(super) fn assemble(
         };
         deployer.parent = node.parent.and_then(|parent| deployers.get(&parent)).cloned();
         let (site, doubt) = match &deployer.parent {
-            Some(parent) => (site_below(&parent.site, deployer.tool, node.destination.as_deref()), parent.doubt),
+            Some(parent) => (parent.site.below(&deployer, node.destination.as_deref()), parent.doubt),
             None => placements[&node.root].clone(),
         };
         deployer.site = site;
@@ -202,7 +201,7 @@ impl<'a> Trees<'a> {
         let entry_points = self.entry_points();
         let clusters = self.cluster_names(&entry_points);
         let managed = self.managed_directories();
-        let cluster = |root: &Root| Site { name: clusters[&root.node].clone(), is_cluster: true };
+        let cluster = |root: &Root| Site::cluster(clusters[&root.node].clone());
         // Flux's bootstrap applies the whole directory of the Kustomizations that use its source.
         let uses_bootstrap = |root: &&&Root| {
             files.iter().any(|it| it.path == root.file && it.manifests().iter().any(flux::uses_own_source))
@@ -212,7 +211,7 @@ impl<'a> Trees<'a> {
         let place = |root: &Root| {
             let own = &self.nodes[root.node].deployer;
             let is_file = files::is_plain(&root.file);
-            let unreached = (Site { name: own.name.clone(), is_cluster: false }, Some(Doubt::Unreached));
+            let unreached = (Site::of_root(&own.name), Some(Doubt::Unreached));
             match bootstrapped.get(&root.file.parent()) {
                 _ if clusters.contains_key(&root.node) => {
                     (cluster(root), self.is_input_of_plugin(root).then_some(Doubt::Plugin))
@@ -313,14 +312,43 @@ impl<'a> Trees<'a> {
                 deployers(root).into_iter().for_each(|it| *counts.entry((level, name.clone(), it)).or_default() += 1);
             }
         }
+        let separate = self.separate_directories(entry_points);
         let name = |root: &Root| {
             let choices = choices(root);
             let is_unique = |level: &usize| {
                 deployers(root).into_iter().all(|it| counts[&(*level, choices[*level].clone(), it)] == 1)
             };
-            choices[(0..2).find(is_unique).unwrap_or(2)].clone()
+            let first = usize::from(separate.contains(&root.file.parent()));
+            choices[(first..2).find(is_unique).unwrap_or(2)].clone()
         };
         entry_points.iter().map(|root| (root.node, name(root))).collect()
+    }
+
+    /// Returns the directories that have an Argo CD of their own, because another one deploys the same workload or claim to
+    /// its local cluster. A change must not move a root to another cluster, so the previous revision decides if it has one.
+    fn separate_directories(&self, entry_points: &[&'a Root]) -> HashSet<Option<&'a Path>> {
+        let deployed = self.context.previous.iter().filter(|old| old.site.is_cluster);
+        let previous: HashMap<&str, &Site> = deployed.map(|old| (old.name.as_str(), &old.top().site)).collect();
+        let is_local = |node: &&&Node| {
+            let mut lineage = std::iter::successors(Some(**node), |it| it.parent.map(|parent| &self.nodes[parent]));
+            lineage.all(|it| it.destination.is_none())
+        };
+        let is_exclusive = |it: &&Manifest| it.kind() == "PersistentVolumeClaim" || pod_spec_path(&it.value).is_some();
+        let mut owners: HashMap<String, HashSet<Option<&Path>>> = HashMap::new();
+        let mut decided = HashMap::new();
+        for root in entry_points.iter().filter(|root| root.tool == Some(Tool::Argo)) {
+            let (directory, nodes) = (root.file.parent(), &self.below[&root.node]);
+            for manifest in nodes.iter().filter(is_local).flat_map(|node| &node.build.manifests).filter(is_exclusive) {
+                owners.entry(manifest.qualified_name()).or_default().insert(directory);
+            }
+            if let Some(site) = nodes.iter().find_map(|node| previous.get(node.deployer.name.as_str())) {
+                *decided.entry(directory).or_insert(true) &= site.name != IN_CLUSTER;
+            }
+        }
+        for directory in owners.into_values().filter(|directories| directories.len() > 1).flatten() {
+            decided.entry(directory).or_insert(true);
+        }
+        decided.into_iter().filter_map(|(directory, is_separate)| is_separate.then_some(directory)).collect()
     }
 
     /// Returns the directories in which Flux or Argo CD decides what is deployed. Deployers that are all applied by hand

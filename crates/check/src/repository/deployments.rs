@@ -9,7 +9,7 @@ use super::{Build, Context, paths};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
-use crate::inventory::{Deployer, Site, Tool};
+use crate::inventory::{Deployer, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
 use std::collections::HashSet;
@@ -210,7 +210,7 @@ impl<'a> Deployments<'a> {
             build.gap(Gap::Nesting, manifest.place.finding(Severity::Warning, message));
             (sources, generated) = (Vec::new(), Vec::new());
         }
-        deployer.site = site_below(&above.site, deployer.tool, destination.as_deref());
+        deployer.site = above.site.below(&deployer, destination.as_deref());
         deployer.doubt = deployer.doubt.max(above.doubt);
         if self.context.sources.reviews {
             deployer.settings.push(Manifest { value: (*deployer.object).clone(), ..manifest.clone() });
@@ -230,14 +230,5 @@ impl<'a> Deployments<'a> {
         });
         self.sources.extend(sources.into_iter().map(|source| (position, source)));
         generated.into_iter().for_each(|application| self.add_child(position, manifest, application));
-    }
-}
-
-/// Returns the site of a deployer whose object is in `parent`. The name of a kubeconfig Secret is local to its cluster.
-pub(super) fn site_below(parent: &Site, tool: Tool, destination: Option<&str>) -> Site {
-    match destination.filter(|_| parent.is_cluster) {
-        Some(name) if tool == Tool::Argo => Site { name: name.to_owned(), is_cluster: true },
-        Some(secret) => Site { name: format!("{}/{secret}", parent.name), is_cluster: true },
-        None => parent.clone(),
     }
 }

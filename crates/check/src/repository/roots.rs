@@ -193,7 +193,7 @@ impl<'a> Search<'a> {
 
     fn start(&mut self, Candidate { mut root, mut deployer, source }: Candidate<'a>) {
         if root.tool.is_some() {
-            deployer.site = Site { name: clusters::directory_name(self.context, &root.file), is_cluster: true };
+            deployer.site = Site::cluster(clusters::directory_name(self.context, &root.file));
         }
         root.node = self.deployments.add_root(deployer, root.file.clone(), source);
         self.roots.push(root);

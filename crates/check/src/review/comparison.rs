@@ -243,11 +243,11 @@ impl<'a> Comparison<'a, '_> {
     /// Lists the objects that are deleted with their Namespace or their CRD, whatever their own deployers do.
     fn delete_contents(&mut self) {
         let review = self.review;
-        for (site, container) in std::mem::take(&mut self.containers) {
+        for (container_site, container) in std::mem::take(&mut self.containers) {
             let cause = format!("{} is deleted, which deletes it", container.qualified_name());
             for (position, entry) in review.old.entries.iter().enumerate() {
-                if review.pairing.site(entry.deployer) != site || !contains(container, entry.manifest, review.settings)
-                {
+                let site = review.pairing.site(entry.deployer);
+                if !contains(container, entry.manifest, review.settings) || !site.may_overlap(container_site) {
                     continue;
                 }
                 let name = entry.manifest.qualified_name();
@@ -301,7 +301,7 @@ impl<'a> Comparison<'a, '_> {
                     _ if deployer.tool == Tool::User && is_crd(&manifest.value) && action == Action::Delete => {
                         "the CRD is no longer in the files; deleting it deletes its custom resources".to_owned()
                     }
-                    Site { name, is_cluster: true } => format!("data loss in the cluster {name}: {sentence}"),
+                    Site { name, is_cluster: true, .. } => format!("data loss in the cluster {name}: {sentence}"),
                     _ => format!("data loss: {sentence}"),
                 };
                 message.extend(deployer.doubt.map(|doubt| format!("; {}", doubt.reason())));
@@ -355,7 +355,7 @@ fn contains(container: &Manifest, member: &Manifest, settings: &Settings) -> boo
 impl<'a> Review<'a> {
     /// Returns the previous and the current autoscaler of a workload.
     fn autoscalers(&self, workload: &Value, site: &Site) -> [Option<&'a Value>; 2] {
-        let shares_cluster = |other: &Site| other == site || !other.is_cluster && !site.is_cluster;
+        let shares_cluster = |other: &Site| other.may_overlap(site) || !other.is_cluster && !site.is_cluster;
         let find = |entries: &'a [Entry<'a>], site_of: &dyn Fn(&'a Deployer) -> &'a Site| {
             let own = entries.iter().filter(|entry| site_of(entry.deployer) == site);
             let others = entries.iter().filter(|entry| shares_cluster(site_of(entry.deployer)));

@@ -199,7 +199,7 @@ impl<'a> Edits<'a> {
 
 /// Returns whether the objects of two sites may be in one cluster.
 pub(super) fn shares_objects(site: &Site, other: &Site) -> bool {
-    site == other || !site.is_cluster || !other.is_cluster
+    site.may_overlap(other) || !site.is_cluster || !other.is_cluster
 }
 
 /// Returns the files that are added, changed or deleted, with their previous and their current state.

@@ -3,9 +3,8 @@
 use super::edits::Edits;
 use super::{Action, Change, Review, key, uncompared};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Extent, Interim, Removal, Removed, Site, Tool};
+use crate::inventory::{Deployer, Extent, Interim, Removal, Removed, Site, Tool, excludes_some};
 use object::Value;
-use object::selector::{Condition, Labels};
 use std::collections::{HashMap, HashSet};
 
 /// The action that the previous deployer of an object takes on it.
@@ -189,48 +188,6 @@ impl<'a> Successors<'a> {
                     fate => fate,
                 }
             }
-        }
-    }
-}
-
-/// Returns whether the selector `new` rejects some labels that `old` accepts.
-pub(super) fn excludes_some(old: &Labels, new: &Labels) -> bool {
-    // No selector can list this value, so it stands for all values that neither one lists.
-    const OTHER: &str = "?";
-    let listed = old.requirements().iter().chain(new.requirements()).flat_map(|it| match &it.condition {
-        Condition::In(values) | Condition::NotIn(values) => values.as_slice(),
-        _ => &[],
-    });
-    let values: Vec<Option<&str>> = listed.map(|value| Some(value.as_str())).chain([Some(OTHER), None]).collect();
-    new.requirements().iter().any(|requirement| {
-        let was_accepted = |value| old.requirements().iter().all(|it| it.key != requirement.key || it.matches(value));
-        values.iter().any(|value| was_accepted(*value) && !requirement.matches(*value))
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_narrower_selector_excludes_clusters() {
-        for (old, new, expected) in [
-            ("env=prod", "env=prod", false),
-            ("env=prod", "env=production", true),
-            ("env=prod", "env in (prod, test)", false),
-            ("env in (prod, test)", "env=prod", true),
-            ("env=prod", "env=prod,zone=a", true),
-            ("env=prod,zone=a", "env", false),
-            ("env", "env=prod", true),
-            ("env=prod", "env notin (test)", false),
-            ("", "!env", true),
-            ("env=prod", "", false),
-        ] {
-            assert_eq!(
-                excludes_some(&Labels::parse(old).unwrap(), &Labels::parse(new).unwrap()),
-                expected,
-                "{old} {new}"
-            );
         }
     }
 }

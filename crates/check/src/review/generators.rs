@@ -1,6 +1,6 @@
 //! Decides whether an edit to the generators of an ApplicationSet can only add Applications.
 
-use super::fate::excludes_some;
+use crate::inventory::excludes_some;
 use crate::repository::fields::{is_true, list};
 use object::Value;
 use object::selector::Labels;

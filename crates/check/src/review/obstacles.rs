@@ -110,7 +110,11 @@ fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet
     let name = manifest.value.namespace();
     let is_needed = waits::needs_namespace(&manifest.value) && !has_placeholder(name);
     let is_complete = deployer.site.is_cluster && deployer.extent == Extent::Whole;
-    (is_needed && is_complete && known.get_mut(&deployer.site)?.insert(name))
+    let is_first = is_needed && is_complete && known.get_mut(&deployer.site)?.insert(name);
+    let may_provide = |(site, names): (&&Site, &HashSet<&str>)| {
+        **site != deployer.site && site.may_overlap(&deployer.site) && names.contains(name)
+    };
+    (is_first && !known.iter().any(may_provide))
         .then(|| format!("nothing is known to create the namespace {name}, so the object is rejected unless it exists"))
 }
 

@@ -14,7 +14,7 @@ pub(super) fn unchecked(quotas: &[&Entry], before: Option<&Entry>, after: &Entry
     let object = &after.manifest.value;
     let kind = type_of(object).2;
     let mut own = quotas.iter().filter(|quota| {
-        quota.deployer.site == after.deployer.site && quota.manifest.value.namespace() == object.namespace()
+        quota.deployer.site.may_overlap(&after.deployer.site) && quota.manifest.value.namespace() == object.namespace()
     });
     let quota = own.find(|quota| {
         let is_counted = |(resource, _): (&str, _)| resource.contains(&kind.to_lowercase());

@@ -145,7 +145,14 @@ impl Generators<'_> {
                 let wanted = key(&overlay);
                 self.is_approximate = self.is_approximate
                     || all.iter().any(|base| depends_on_cluster([base, &overlay], [&key(base), &wanted]));
-                all.iter_mut().filter(|base| key(base) == wanted).for_each(|base| merge(base, &overlay));
+                for base in all.iter_mut().filter(|base| key(base) == wanted) {
+                    // The base alone decides which clusters get an Application.
+                    let selector = base.get(CLUSTER_SELECTOR).cloned();
+                    merge(base, &overlay);
+                    if let Some(selector) = selector {
+                        base.set_at(&[CLUSTER_SELECTOR], selector);
+                    }
+                }
             }
         }
         Ok(all)

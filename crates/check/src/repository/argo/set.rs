@@ -5,14 +5,14 @@ use super::generators::{CLUSTER_SELECTOR, Generators, Unavailable};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
-use crate::inventory::Opaque;
+use crate::inventory::{Opaque, UNKNOWN_CLUSTER};
 use crate::proof::Doubt;
 use crate::repository::fields::{given, is_true, list, merge, nodes, scalar, spec_of};
 use crate::repository::helm::{Owner, computes_with};
 use crate::repository::{Build, Context};
 use crate::unknown::{Unknowns, contains_placeholder};
 use object::selector::Labels;
-use object::{Map, Value, yaml};
+use object::{Map, Value, json, yaml};
 use std::collections::{BTreeSet, HashMap};
 use template::{Data, Functions, MissingKey, Settings, Template};
 
@@ -26,7 +26,7 @@ pub(super) enum Syntax {
 
 /// Returns the placeholder for the name of a cluster.
 pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) -> String {
-    unknowns.placeholder("<cluster>")
+    unknowns.placeholder(UNKNOWN_CLUSTER)
 }
 
 /// Returns the Applications. A generator that needs more than the repository yields the template as it is written.
@@ -100,13 +100,16 @@ pub(in crate::repository) fn generate(
                 }
                 obstacle = Some(cause);
                 let doubt = Some(Doubt::UnknownParameters);
+                // The base of a `merge` is visited last.
+                let clusters = nodes(generator, |_, _| false).filter(|(key, _)| *key == "clusters").last();
+                let selector = clusters.and_then(|(_, options)| Labels::from_object(options.get("selector")?).ok());
                 applications.push(Application {
                     value: template.clone(),
                     is_open: true,
                     doubt,
                     is_approximate: false,
                     unknown_patch: patch.map(str::to_owned),
-                    cluster_selectors: vec![Labels::default()],
+                    cluster_selectors: vec![selector.unwrap_or_default()],
                 });
             }
         }
@@ -142,17 +145,17 @@ fn is_undecided(value: &Value, parameters: &Value) -> bool {
     nodes(value, |_, _| false).filter_map(|(_, node)| node.as_str()).any(|text| computes_with(text, is_unknown))
 }
 
-/// Gives each Application the selectors of all that have its name. One placeholder stands for every cluster, so a review
-/// cannot distinguish the Applications of two `clusters` generators.
+/// Gives each Application the selectors of all that have its name and its spec, because they count as one deployer.
 fn share_selectors(applications: &mut [Application]) {
-    let mut by_name: HashMap<String, Vec<Labels>> = HashMap::new();
+    let key = |it: &Application| (it.value.name().to_owned(), json::to_vec(spec_of(&it.value)));
+    let mut by_content: HashMap<_, Vec<Labels>> = HashMap::new();
     for application in &mut *applications {
-        let shared = by_name.entry(application.value.name().to_owned()).or_default();
+        let shared = by_content.entry(key(application)).or_default();
         application.cluster_selectors.retain(|selector| !shared.contains(selector));
         shared.append(&mut application.cluster_selectors);
     }
     for application in applications {
-        application.cluster_selectors = by_name.get(application.value.name()).cloned().unwrap_or_default();
+        application.cluster_selectors = by_content.get(&key(application)).cloned().unwrap_or_default();
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reviews of a change between two copies of a repository.
 
 mod builds;
+mod clusters;
 mod coverage;
 mod deletions;
 mod derivations;

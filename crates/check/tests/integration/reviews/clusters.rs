@@ -1,0 +1,110 @@
+//! The clusters that Argo CD's selectors and roots stand for.
+
+use super::*;
+
+const POD: &str = "{apiVersion: v1, kind: Pod, metadata: {name: debug}, spec: {containers: [{name: a, image: a}]}}";
+const RESTRICTED: &str = "{apiVersion: v1, kind: Namespace,
+    metadata: {name: shop, labels: {pod-security.kubernetes.io/enforce: restricted}}}";
+
+/// Returns an ApplicationSet that deploys a directory to the clusters with some labels.
+fn selecting(directory: &str, labels: &str) -> String {
+    application_set(&format!("{{clusters: {{selector: {{matchLabels: {{{labels}}}}}}}}}"))
+        .replace("name: all", &format!("name: {directory}"))
+        .replace("metadata: {name: '", &format!("metadata: {{name: '{directory}-"))
+        .replace("path: apps", &format!("path: {directory}"))
+        .replace("namespace: default", "namespace: shop")
+}
+
+/// Reviews the directories `one`, for the clusters with some labels, and `prod`, for those with `env: prod`.
+fn review_beside_prod(labels: &str, files: &Files, edits: &Files) -> String {
+    let sets = format!("{}---\n{}", selecting("one", labels), selecting("prod", "env: prod"));
+    review(&[&[("sets.yaml", &*sets), ("one/a.yaml", CONFIG_MAP), ("prod/a.yaml", CONFIG_MAP)], files].concat(), edits)
+}
+
+fn loses_data(report: &str, selector: &str) -> bool {
+    !severities(report, &format!("data loss in the cluster <cluster>[{selector}]")).is_empty()
+}
+
+fn mounting_pod() -> String {
+    POD.replace("spec: {", "spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}], ")
+}
+
+#[test]
+fn a_namespace_proves_an_error_only_in_the_clusters_that_are_known_to_have_it() {
+    for (labels, is_rejected) in
+        [("env: prod", true), ("", true), ("env: test", false), ("zone: a", false), ("env: '{{a}}'", false)]
+    {
+        let report = review_beside_prod(labels, &[("one/b.yaml", RESTRICTED)], &[("prod/b.yaml", POD)]);
+        assert_eq!(severities(&report, "PodSecurity"), Vec::from_iter(is_rejected.then_some("error")), "{report}");
+    }
+}
+
+#[test]
+fn a_copy_for_other_clusters_is_a_new_object() {
+    let smaller = CLAIM.replace("1Gi", "1Mi");
+    let report = review_beside_prod("env: test", &[("one/b.yaml", CLAIM)], &[("prod/b.yaml", &smaller)]);
+    expect(&report, "[env=prod]", true);
+    expect(&report, r#""action":"add""#, true);
+    expect(&report, r#""severity":"error""#, false);
+}
+
+#[test]
+fn a_claim_may_come_from_any_overlapping_selection() {
+    for (labels, is_missing) in [("", false), ("zone: a", false), ("env: prod, zone: a", false), ("env: test", true)] {
+        let (files, pod) = ([("one/b.yaml", CLAIM)], mounting_pod());
+        expect(&review_beside_prod(labels, &files, &[("prod/b.yaml", &pod)]), "the Pod waits", is_missing);
+        let report = review_beside_prod(labels, &[files[0], ("prod/b.yaml", &pod)], &[("one/b.yaml", "")]);
+        expect(&report, "this change removes PersistentVolumeClaim", !is_missing);
+    }
+}
+
+#[test]
+fn a_deleted_namespace_takes_the_objects_of_overlapping_selections() {
+    for (labels, is_lost) in [("", true), ("zone: a", true), ("env: test", false)] {
+        let files = [("one/b.yaml", RESTRICTED), ("prod/b.yaml", CLAIM)];
+        let report = review_beside_prod(labels, &files, &[("one/b.yaml", "")]);
+        assert_eq!(loses_data(&report, "env=prod"), is_lost, "{report}");
+    }
+}
+
+#[test]
+fn the_generators_of_one_set_can_select_separate_clusters() {
+    let generator = |env| format!("{{clusters: {{selector: {{matchLabels: {{env: {env}}}}}, values: {{a: {env}}}}}}}");
+    let set = |generators: &str| application_set(generators).replace("path: apps", "path: '{{values.a}}'");
+    let both = set(&format!("{}, {}", generator("prod"), generator("test")));
+    let files = [("set.yaml", &*both), ("prod/a.yaml", CLAIM), ("test/a.yaml", CLAIM)];
+    for edit in [("test/a.yaml", CONFIG_MAP), ("set.yaml", &set(&generator("prod")))] {
+        let report = review(&files, &[edit]);
+        assert!(loses_data(&report, "env=test"), "{report}");
+        assert!(!loses_data(&report, "env=prod"), "{report}");
+    }
+    let wider =
+        both.replace("matchLabels: {env: test}", "matchExpressions: [{key: env, operator: NotIn, values: [prod]}]");
+    expect(&review(&files, &[("set.yaml", &wider)]), "data loss", false);
+}
+
+#[test]
+fn the_base_of_a_merge_selects_its_clusters() {
+    let [base, overlay] =
+        ["zone: a", "env: prod"].map(|it| format!("{{clusters: {{selector: {{matchLabels: {{{it}}}}}}}}}"));
+    let set = application_set(&format!("{{merge: {{mergeKeys: [server], generators: [{base}, {overlay}]}}}}"));
+    let report = review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", CONFIG_MAP)]);
+    assert!(loses_data(&report, "zone=a"), "{report}");
+}
+
+#[test]
+fn roots_that_deploy_the_same_workload_are_separate_clusters() {
+    let [prod, test] = ["prod", "test"].map(|env| {
+        let local = APPLICATION.replace("prod", "in-cluster");
+        local.replace("name: shop", &format!("name: {env}")).replace("path: apps", &format!("path: apps/{env}"))
+    });
+    let database = STATEFUL_SET.replace("${V}", "1");
+    let files = [("prod/root.yaml", &*prod), ("test/root.yaml", &test), ("apps/prod/a.yaml", &database)];
+    let renamed = database.replace("name: db", "name: orders");
+    let report = review(&[&files[..], &[("apps/test/a.yaml", &database)]].concat(), &[("apps/prod/a.yaml", &renamed)]);
+    assert_eq!(severities(&report, "is left behind"), ["warning"], "{report}");
+    expect(&report, "in-cluster", false);
+    // A new copy does not move the existing objects to other clusters.
+    let report = review(&[&files[..], &[("apps/test/a.yaml", CLAIM)]].concat(), &[("apps/test/b.yaml", &database)]);
+    expect(&report, r#""action":"delete""#, false);
+}
