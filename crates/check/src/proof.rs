@@ -8,7 +8,7 @@ use crate::input::path;
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Entry, Method, Opaque, Retained, Tool};
 use crate::repository::calls;
-use crate::repository::fields::{is_true, nodes};
+use crate::repository::fields::{given, is_true, list, nodes};
 use crate::settings::{FieldValidation, Settings};
 use crate::{field, references};
 use object::Value;
@@ -26,6 +26,7 @@ pub(crate) enum Doubt {
     UnknownApi,
     LiveObject,
     LiveValue,
+    User,
     Instruction,
     ClusterSelector,
     IncompleteBuild,
@@ -52,6 +53,7 @@ impl Doubt {
             Doubt::UnknownApi => "the chart renders it only for an API that the cluster is not known to have",
             Doubt::LiveObject => "it may be a patch of an object that the cluster has",
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
+            Doubt::User => "the policy depends on the requesting user, who is unknown",
             Doubt::Instruction => {
                 "the value is a sentence, which you may be meant to replace before you apply its Application"
             }
@@ -99,6 +101,8 @@ pub(crate) struct Facts<'a> {
     pub settings: &'a Settings,
     /// All diagnostics of the object.
     pub diagnostics: &'a [Diagnostic],
+    /// The admission policies among the files and the schemas.
+    pub policies: &'a [&'a Value],
     /// Whether its CRD is from another cluster, or from files that no root deploys.
     pub has_borrowed_crd: bool,
     /// Whether everything was built and no release is involved, so that no CRD can be missing from the input.
@@ -161,6 +165,19 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
         (Severity::Warning, Cause::Reference) if !deployer.site.is_cluster && !is_current => with(Severity::Note, None),
         _ => with(severity, None),
     }
+}
+
+/// Returns whether a message is the denial of a policy, and the requesting user can reach the expression that has failed.
+fn denies_by_user(policy: &Value, message: &str) -> bool {
+    let Some((source, cause)) = message.split_once(" denied request: ") else { return false };
+    let validations = list(policy, &["spec", "validations"]);
+    let has_message = |rule: &&Value| given(rule, &["message"]).is_some_and(|own| own.trim() == cause);
+    let is_identified = validations.iter().any(|rule| has_message(&rule));
+    let failed = validations.iter().filter(|rule| !is_identified || has_message(rule));
+    let common = ["matchConditions", "variables"].into_iter().flat_map(|key| list(policy, &["spec", key]));
+    let mut expressions = failed.chain(common).filter_map(|rule| given(rule, &["expression"]));
+    source.contains(&format!("Policy '{}'", policy.name()))
+        && expressions.any(|expression| expression.contains("userInfo") || expression.contains("authorizer"))
 }
 
 impl Facts<'_> {
@@ -247,6 +264,7 @@ impl Facts<'_> {
             (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
             (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
+            (self.policies.iter().any(|policy| denies_by_user(policy, &error.message)), Doubt::User),
             (may_refute && self.quotes_instruction(error), Doubt::Instruction),
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];

@@ -359,6 +359,7 @@ impl<'a> Check<'a> {
             responses.entries[position].0.push(diagnostic);
         }
         let objects = entries.iter().map(|entry| entry.manifest).chain(&self.sources.manifests).map(|it| &it.value);
+        let policies = Vec::from_iter(objects.clone().filter(|it| type_of(it).2 == "ValidatingAdmissionPolicy"));
         let namespaced = objects.filter(|crd| is_crd(crd) && crd.str_at(&["spec", "scope"]) == Some("Namespaced"));
         let namespaced: HashSet<_> = namespaced.filter_map(defined_type).collect();
         let has_all_crds = deployers.iter().all(|it| it.extent == Extent::Whole && it.tool == Tool::User)
@@ -375,6 +376,7 @@ impl<'a> Check<'a> {
                 revision,
                 settings: self.settings,
                 diagnostics: &diagnostics,
+                policies: &policies,
                 has_borrowed_crd,
                 has_all_crds,
                 is_changed: self.previous.is_some()

@@ -236,3 +236,34 @@ fn unknown_values_excuse_a_missing_value_but_no_syntax_error() {
         assert_eq!(severities(&report, "shop/templates/a.yaml"), [severity], "{report}");
     }
 }
+
+#[test]
+fn a_denial_that_depends_on_the_user_is_not_proven() {
+    let user = "request.userInfo.username == 'flux'";
+    for (rules, severity) in [
+        (format!(r#"validations: [{{expression: "{user}"}}]"#), "warning"),
+        (
+            format!(
+                r#"matchConditions: [{{name: a, expression: "!({user})"}}], validations: [{{expression: 'false'}}]"#
+            ),
+            "warning",
+        ),
+        (format!(r#"validations: [{{expression: 'false', message: never}}, {{expression: "{user}"}}]"#), "error"),
+    ] {
+        let policy = format!(
+            "apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {{name: a}}
+spec: {{{rules},
+  matchConstraints: {{resourceRules: [{{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}}]}}}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {{name: a}}
+spec: {{policyName: a, validationActions: [Deny]}}
+"
+        );
+        let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &policy)], &[("apps/b.yaml", CONFIG_MAP)]);
+        assert_eq!(severities(&report, "denied request"), [severity], "{report}");
+    }
+}
