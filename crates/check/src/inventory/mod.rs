@@ -33,7 +33,7 @@ use crate::secrets::Secrets;
 use object::Value;
 use object::internal::version::Version;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The objects of a repository, with their deployers.
@@ -53,6 +53,8 @@ pub struct Inventory {
     pub(crate) secrets: Vec<Value>,
     /// All files of the revision. They are listed only for a review.
     pub(crate) files: Snapshot,
+    /// The top of the work tree, or of its temporary copy, in a comparison with a Git revision.
+    pub(crate) work_tree: Option<PathBuf>,
 }
 
 /// The objects of one deployer, for display.

@@ -279,7 +279,16 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         read.extend(deployed.filter_map(build::plain_file));
         files = snapshot::take(&context, &read, &deployers);
     }
-    Inventory { input, coverage, deployers, removed, skipped, secrets: build.secrets, files }
+    Inventory {
+        input,
+        coverage,
+        deployers,
+        removed,
+        skipped,
+        secrets: build.secrets,
+        files,
+        work_tree: sources.work_tree.clone(),
+    }
 }
 
 /// Returns the objects of a selected file.

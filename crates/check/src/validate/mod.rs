@@ -14,7 +14,7 @@ use crate::inventory::{
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::review::{self, Edits, Effects, Renderings, Review};
+use crate::review::{self, Change, Edits, Effects, Renderings, Review};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::secrets::Secrets;
@@ -26,6 +26,7 @@ use object::internal::version::{self, Version};
 use runtime::internal::Semantics;
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 use std::sync::Arc;
 
 /// Settings of a check.
@@ -55,6 +56,7 @@ pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> R
         previous: previous.map(subject),
         settings: &settings,
         sources: Sources::default(),
+        work_trees: None,
     };
     Ok(check.run(version::selected(), &pipeline::diagnose)?.outcome)
 }
@@ -99,6 +101,8 @@ pub(crate) struct Check<'a> {
     previous: Option<Subject<'a>>,
     settings: &'a Settings,
     sources: Sources,
+    /// The temporary copy with the previous revision, and the work tree that it stands for.
+    work_trees: Option<(&'a Path, &'a Path)>,
 }
 
 /// The responses of all servers.
@@ -133,6 +137,7 @@ impl<'a> Check<'a> {
             previous: previous.map(subject),
             settings,
             sources: Sources::read(&settings.schemas),
+            work_trees: previous.and_then(|previous| previous.work_tree.as_deref()).zip(current.work_tree.as_deref()),
         }
     }
 
@@ -215,6 +220,7 @@ impl<'a> Check<'a> {
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(entries, judged, settings.reviews.then_some(&old_keys)));
+        self.relocate(&mut findings, &mut effects.changes);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
             files: input.files,
@@ -224,6 +230,16 @@ impl<'a> Check<'a> {
             failing,
         };
         Ok(Report::new(outcome, settings.reviews.then_some(effects.changes), secrets))
+    }
+
+    /// Replaces the paths in the temporary copy of the previous revision with those in the work tree.
+    fn relocate(&self, findings: &mut [Finding], changes: &mut [Change]) {
+        let Some((copy, top)) = self.work_trees else { return };
+        let of_findings = findings.iter_mut().flat_map(|it| [&mut it.file, &mut it.message]);
+        let of_changes = changes.iter_mut().flat_map(|it| [&mut it.cluster, &mut it.deployer, &mut it.object]);
+        for text in of_findings.chain(of_changes) {
+            *text = text.replace(&*copy.to_string_lossy(), &top.to_string_lossy());
+        }
     }
 
     /// Returns the request that updates an entry. The replacement of an unchanged object counts only if the change causes it.

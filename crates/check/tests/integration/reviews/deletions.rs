@@ -463,3 +463,13 @@ fn an_unknown_range_of_an_autoscaler_may_shrink() {
         expect(&report, "not compared: StatefulSet", is_unknown);
     }
 }
+
+#[test]
+fn a_deleted_file_is_located_in_the_work_tree() {
+    let copy = repository(&[("shop/a.yaml", CLAIM), ("web/a.yaml", CONFIG_MAP)]);
+    let work_tree = repository(&[("web/a.yaml", CONFIG_MAP)]);
+    let tops = [&copy, &work_tree].map(|root| root.path().canonicalize().unwrap());
+    let report = compare_sources(tops.each_ref().map(|top| Sources { work_tree: Some(top.clone()), ..sources(top) }));
+    expect(&report, &tops[0].display().to_string(), false);
+    expect(&report, &tops[1].join("shop/a.yaml").display().to_string(), true);
+}
