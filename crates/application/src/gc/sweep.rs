@@ -66,11 +66,15 @@ impl Dispatcher<'_> {
                 tracker.delete(&api).await?;
             }
         }
-        // A Namespace is released before its contents are. Afterwards nothing would show that it has to stay.
+        // A Namespace is released before its contents are. Afterwards nothing would show that it has to stay, so they
+        // also wait while it cannot be read.
         let (spared, mut decided): (Vec<_>, Vec<_>) = decided.into_iter().partition(|(item, verdict)| {
-            (item.cause, *verdict) == (Cause::Requested, Verdict::Orphan)
-                && item.is_candidate()
-                && matches!(item.found, Found::Present(_))
+            let may_stay = match item.found {
+                Found::Present(_) => *verdict == Verdict::Orphan,
+                Found::Failed(_) => item.is_data(),
+                Found::Gone | Found::Unreachable(_) => false,
+            };
+            item.cause == Cause::Requested && item.is_candidate() && may_stay
         });
         if self.remove_all(&spared, garbage, &mut rest).await.len() < spared.len() {
             return rest.into_result();
