@@ -193,6 +193,8 @@ pub enum Operation {
     },
     /// Sends a merge patch to an object, or with the name `*` to all of its kind in the namespace.
     Tamper(Id, Value),
+    /// Sets the replicas through the subresource `scale`.
+    Scale(Id, u32),
     /// Makes some objects the owners of the first.
     Own(Id, Vec<Id>),
     Delete(Id),
@@ -231,6 +233,7 @@ impl Operation {
             Operation::Prune { .. } => Id::new("ApplySet", APPLY_SET),
             Operation::Preview(operation) => operation.id(),
             Operation::Tamper(id, _)
+            | Operation::Scale(id, _)
             | Operation::Own(id, _)
             | Operation::Delete(id)
             | Operation::Orphan(id)

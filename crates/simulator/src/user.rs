@@ -67,6 +67,10 @@ impl Terminal {
             Operation::Prune { keep, cascade } => self.prune(keep, *cascade, accepted).await?,
             Operation::Tamper(_, patch) if name == ANY => self.patch_all(&id, patch).await?,
             Operation::Tamper(_, patch) => self.patch(&id, patch, &PatchParams::default()).await?,
+            Operation::Scale(_, replicas) => {
+                let params = PatchParams { subresource: "scale".into(), ..PatchParams::default() };
+                self.patch(&id, &json!({"spec": {"replicas": replicas}}), &params).await?;
+            }
             Operation::Own(_, owners) => self.set_owners(&id, owners).await?,
             Operation::Delete(_) => self.delete(&id, seen, Cascade::Background, accepted).await?,
             Operation::Orphan(_) => self.delete(&id, seen, Cascade::Orphan, accepted).await?,

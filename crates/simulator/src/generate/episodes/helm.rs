@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::{in_phase, shop, shop_ids, versioned, with_condition};
 use super::script::{Script, seconds};
 use crate::generate::manifests::{
-    annotated, chart, claim, component, config_map, failing, hook, object, policy, stateful_set,
+    annotated, chart, claim, component, config_map, failing, hook, job, object, policy, stateful_set,
 };
 use crate::id::{CLAIM, EDITED, Id, RESOURCE_POLICY};
 use crate::scenario::{Decision, Operation, Promise, Step, User};
@@ -23,6 +23,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("held-values", held_values),
     Episode::new("scaled-release", scaled_release),
     Episode::new("repeated-upgrade", repeated_upgrade),
+    Episode::new("released-job", released_job),
+    Episode::new("restarted-hook", restarted_hook),
+    Episode::new("reverted-keys", reverted_keys),
 ];
 
 /// Returns a version whose release has the ConfigMap `settings` and some other objects.
@@ -246,4 +249,53 @@ fn repeated_upgrade(script: &mut Script) {
     script.apply(release(script, "3", &[]));
     script.expect(&settings, json!({"data": {"version": "3", "added": null}}));
     script.expect_existence(&script.id("ConfigMap", "extra"), false);
+}
+
+/// The Job of a release runs once for each Helm revision, even if it is gone.
+fn released_job(script: &mut Script) {
+    script.exclude_restore();
+    let (application, settings) = shop_ids(script);
+    let mut migration = job("migration", 2);
+    migration["spec"].as_object_mut().and_then(|spec| spec.remove("ttlSecondsAfterFinished"));
+    let id = script.id("Job", "migration");
+    for version in ["1", "2"] {
+        script.apply(release(script, version, std::slice::from_ref(&migration)));
+        script.expect(&id, json!({"status": {"succeeded": 1}}));
+        script.delete(&id);
+        script.stays_missing(&id);
+        script.delete(&settings);
+        script.expect_version(&settings, version);
+        script.expect(&application, in_phase("running"));
+        script.lift();
+    }
+}
+
+/// A failed hook runs again after a restart, and not before.
+fn restarted_hook(script: &mut Script) {
+    script.exclude_restore();
+    let (application, settings) = shop_ids(script);
+    let id = script.id("Job", "migration");
+    script.apply(release(script, "1", &[]));
+    script.expect_version(&settings, "1");
+    script.apply(release(script, "2", &[failing(hook("migration", "pre-upgrade"))]));
+    script.expect(&application, in_phase("workflowFailed"));
+    script.delete(&id);
+    script.expect_existence(&id, false);
+    script.act(User::Admin, Operation::Restart(application.clone()));
+    script.expect_existence(&id, true);
+    script.expect(&application, in_phase("workflowFailed"));
+}
+
+/// A rollback keeps the key of a Secret that a dropped StatefulSet has used with its claims.
+fn reverted_keys(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    let secret = |data| object("Secret", "password", json!({"data": data}));
+    let both = json!({"web": "d2Vi", "database": "ZGF0YQ=="});
+    script.apply(release(script, "1", &[secret(json!({"web": "d2Vi"}))]));
+    script.expect_version(&settings, "1");
+    script.apply(release(script, "2", &[secret(both.clone()), stateful_set("db", "Retain", Some("password"))]));
+    script.expect_existence(&script.id(CLAIM, "state-db-0"), true);
+    script.act(User::Admin, Operation::Rollback(application));
+    script.expect_version(&settings, "1");
+    script.expect(&script.id("Secret", "password"), json!({"data": both}));
 }

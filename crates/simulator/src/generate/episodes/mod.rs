@@ -33,7 +33,7 @@ mod workflows;
 use crate::scenario::{Actor, Scenario, Semantics, Topology};
 use script::Script;
 
-const PER_SEED: u64 = 14;
+const PER_SEED: u64 = 15;
 
 /// One rule of the manual, or a few related ones.
 struct Episode {

@@ -18,6 +18,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("legacy-objects", legacy_objects),
     Episode::new("contested-object", contested_object),
     Episode::new("unhealed-objects", unhealed_objects),
+    Episode::new("crowded-start", crowded_start),
 ];
 
 /// Returns a policy with one rule for the objects of one name.
@@ -219,4 +220,18 @@ fn unhealed_objects(script: &mut Script) {
     script.expect_existence(&deleted, false);
     script.apply(version(script, "2"));
     [edited, deleted].iter().for_each(|id| script.expect_version(id, "2"));
+}
+
+/// A first deployment with many objects neither adopts nor deletes one that a user has created.
+fn crowded_start(script: &mut Script) {
+    let parent = Parent::new(script, APPLICATION, "parent");
+    let objects = ["a", "b", "c", "d", "taken"].map(|name| config_map(&script.path(name), json!({"version": "1"})));
+    let taken = script.id("ConfigMap", "taken");
+    script.prepare([config_map(&script.path("taken"), json!({"version": "own"}))]);
+    script.stays(&taken);
+    script.apply(parent.declaring(&objects));
+    script.expect(&parent.id, in_phase("workflowFailed"));
+    parent.withdraw(script);
+    script.expect_version(&taken, "own");
+    script.expect_existence(&Id::of(&objects[0]), false);
 }

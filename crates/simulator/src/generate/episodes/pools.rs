@@ -17,6 +17,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("terminating-namespace", terminating_namespace),
     Episode::in_tenant("deleted-pool", deleted_pool),
     Episode::in_tenant("pool-defaults", pool_defaults),
+    Episode::in_tenant("guarded-pool", guarded_pool),
 ];
 
 /// Offers four Secrets to the tenant.
@@ -145,4 +146,20 @@ fn pool_defaults(script: &mut Script) {
     script.apply(namespace(&script.second_namespace(), json!({})));
     script.expect_existence(&second, false);
     script.expect(&first, granting(3));
+}
+
+/// A claim without a pool gets one that offers its resources, whose capacity then cannot fall below the grant.
+fn guarded_pool(script: &mut Script) {
+    script.exclude_restore();
+    offer(script, false);
+    let pool = Id::new("ResourcePool", script.name);
+    let claim = object("ResourcePoolClaim", &script.path("a"), json!({"spec": {"claim": {"secrets": "3"}}}));
+    let quota = |quota| Operation::Tamper(pool.clone(), json!({"spec": {"quota": quota}}));
+    script.recover();
+    script.apply(claim.clone());
+    script.expect(&Id::of(&claim), json!({"spec": {"pool": script.name}}));
+    script.expect(&pool_quotas(script)[0], granting(3));
+    script.rejects(User::Admin, quota(json!({"hard": {"secrets": "2"}})), "cannot be reduced");
+    script.rejects(User::Admin, quota(json!({"scopes": ["BestEffort"]})), "");
+    script.act(User::Admin, quota(json!({"hard": {"secrets": "3"}})));
 }

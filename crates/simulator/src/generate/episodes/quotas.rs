@@ -1,6 +1,7 @@
 //! The rules of docs/quota-reference.md for shared and custom quotas.
 
 use super::Episode;
+use super::replications::replication;
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{annotated, config_map, namespace, object, pod, tenant_namespace, workload};
@@ -15,6 +16,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("guarded-limits", guarded_limits),
     Episode::in_tenant("custom-amounts", custom_amounts),
     Episode::in_tenant("shared-pods", shared_pods),
+    Episode::in_tenant("scaled-amounts", scaled_amounts),
 ];
 
 pub fn selectors(script: &Script) -> Value {
@@ -156,4 +158,21 @@ fn shared_pods(script: &mut Script) {
     script.apply_as_member(web.clone());
     script.expect(&Id::of(&web), json!({"status": {"readyReplicas": 2}}));
     exceeds(script, pod(&script.second_path("more"), "web:1"));
+}
+
+/// A CustomQuota and the protection of a replication also hold for the subresource `scale`.
+fn scaled_amounts(script: &mut Script) {
+    let source = json!({"apiVersion": "apps/v1", "kind": "Deployment", "path": ".spec.replicas"});
+    let [web, copy] = [script.path("web"), script.second_path("copy")].map(|path| Id::new("Deployment", &path));
+    let selector = json!({"matchLabels": {"kubernetes.io/metadata.name": copy.namespace}});
+    let block = json!({"namespaceSelector": selector, "rawItems": [workload("Deployment", "copy", "web:1")]});
+    script.apply(replication(script, "main", json!([block])));
+    script.apply(object("CustomQuota", &script.path("replicas"), json!({"spec": {"limit": 2, "sources": [source]}})));
+    script.recover();
+    script.apply_as_member(script.placed(workload("Deployment", "web", "web:1")));
+    script.expect_existence(&copy, true);
+    script.rejects(User::Member, Operation::Scale(copy, 2), "protected");
+    script.rejects(User::Member, Operation::Scale(web.clone(), 3), "exceed");
+    script.act(User::Member, Operation::Scale(web.clone(), 2));
+    script.expect(&web, json!({"spec": {"replicas": 2}}));
 }

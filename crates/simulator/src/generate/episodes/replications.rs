@@ -27,6 +27,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("reused-password", reused_password),
     Episode::in_tenant("tenant-scope", tenant_scope),
     Episode::in_tenant("loaded-sources", loaded_sources),
+    Episode::in_tenant("frozen-object", frozen_object),
 ];
 
 /// The label of a namespace that the templates read.
@@ -384,4 +385,22 @@ fn loaded_sources(script: &mut Script) {
     ids.iter().for_each(|id| script.stays(id));
     script.apply(loading(script, "default"));
     script.expect(&script.id("TenantResource", "main"), with_condition("Ready", "False"));
+}
+
+/// An immutable object that a replication has not copied is never replaced, unless an administrator deletes it.
+fn frozen_object(script: &mut Script) {
+    script.exclude_restore();
+    let frozen = |script: &Script, version| {
+        let mut item = settings(version);
+        item["immutable"] = true.into();
+        replication(script, "main", json!([{"rawItems": [item]}]))
+    };
+    let [first, second] = copies(script, "ConfigMap", "settings");
+    script.apply(frozen(script, "1"));
+    script.expect_version(&first, "1");
+    script.stays(&first);
+    script.apply(frozen(script, "2"));
+    script.expect(&Id::of(&frozen(script, "2")), with_condition("Ready", "False"));
+    script.delete(&second);
+    script.expect_version(&second, "2");
 }

@@ -3,8 +3,8 @@
 use super::Episode;
 use super::parent::{APPLICATION, Parent, claims, database, password};
 use super::script::{Script, seconds};
-use crate::generate::manifests::{annotated, claim, object, tenant_namespace};
-use crate::id::{ANY, CLAIM, GENERATED, Id};
+use crate::generate::manifests::{annotated, claim, claim_of, object, tenant_namespace, volume};
+use crate::id::{ANY, CLAIM, GENERATED, Id, TENANT};
 use crate::scenario::{Operation, RETENTION, User};
 use serde_json::{Value, json};
 
@@ -13,6 +13,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("expired-volume", expired_volume),
     Episode::new("replaced-claim", replaced_claim),
     Episode::in_tenant("foreign-volume", foreign_volume),
+    Episode::in_tenant("exempt-volumes", exempt_volumes),
 ];
 
 fn volumes() -> Id {
@@ -110,4 +111,28 @@ fn foreign_volume(script: &mut Script) {
     script.give_away(&script.second_namespace());
     script.recover();
     script.rejects(User::Admin, Operation::Reclaim(id), "tenant");
+}
+
+/// An administrator can exempt a volume, or keep it beyond the duration.
+fn exempt_volumes(script: &mut Script) {
+    let keys = [("exempt", "disabled", "true"), ("kept", "original-policy", "Retain")];
+    let [exempt, kept] = keys.map(|(name, key, value)| {
+        let mut disk = volume(&format!("{}-{name}", script.name));
+        disk["metadata"]["labels"][TENANT] = script.name.into();
+        disk["spec"]["persistentVolumeReclaimPolicy"] = "Delete".into();
+        let data = claim_of(&script.path(name), &disk);
+        script.prepare([disk.clone(), data.clone()]);
+        expect_retained(script, &Id::of(&data), "Bound");
+        script.patch(
+            &Id::of(&disk),
+            json!({"metadata": {"annotations": {format!("retention.stanchion.dev/{key}"): value}}}),
+        );
+        [Id::of(&disk), Id::of(&data)]
+    });
+    let deleting = json!({"spec": {"persistentVolumeReclaimPolicy": "Delete"}});
+    script.expect(&exempt[0], deleting.clone());
+    script.never(&kept[0], deleting);
+    script.delete(&kept[1]);
+    script.add([seconds(RETENTION.as_secs())]);
+    expect_retained(script, &kept[1], "Released");
 }

@@ -1,11 +1,11 @@
 //! The rules of docs/deletion-reference.md for objects that several parents declare.
 
 use super::Episode;
-use super::parent::{APPLICATION, Parent, REPLICATION, Removal, in_phase};
-use super::script::Script;
-use crate::generate::manifests::{claim, config_map, policy};
+use super::parent::{APPLICATION, Parent, REPLICATION, Removal, deployment_of, in_phase};
+use super::script::{Script, seconds};
+use crate::generate::manifests::{claim, config_map, object, policy};
 use crate::id::{self, CLAIM, Id};
-use crate::scenario::User;
+use crate::scenario::{Choice, Operation, Step, User};
 use serde_json::json;
 
 pub const EPISODES: &[Episode] = &[
@@ -15,6 +15,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("waiting-heir", waiting_heir),
     Episode::new("moved-data", moved_data),
     Episode::new("contended-data", contended_data),
+    Episode::new("suspended-heir", suspended_heir),
+    Episode::new("shared-protection", shared_protection),
 ];
 
 /// The last Application deletes shared data, unless one of them has kept it.
@@ -60,11 +62,16 @@ fn shared_copies(script: &mut Script) {
     parents[1].orphans = vec!["kept-by-adopter"];
     let map = |name| config_map(&script.path(name), json!({"version": "1"}));
     let data = |name| claim(&script.path(name));
-    let objects =
-        [map("plain"), data("plain"), map("kept-by-creator"), data("kept-by-creator"), data("kept-by-adopter")];
+    let mut objects = vec![map("plain"), data("plain"), data("kept-by-creator"), data("kept-by-adopter")];
+    let other = map("kept-by-creator");
+    if script.dice.percent(70) {
+        // A backup does not show which replication is the creator, which matters only for an object without data.
+        script.exclude_restore();
+        objects.push(other);
+    }
     parents.iter().for_each(|parent| parent.deploy(script, &objects));
     script.dice.shuffle(&mut parents);
-    let ids = objects.each_ref().map(Id::of);
+    let ids = Vec::from_iter(objects.iter().map(Id::of));
     leave_in_turn(script, &parents, &ids[..2], &ids[2..]);
 }
 
@@ -123,4 +130,48 @@ fn contended_data(script: &mut Script) {
         script.stays(&Id::of(&data[0]));
     }
     old.withdraw(script);
+}
+
+/// Shared data waits for an Application that declares it, even while that waits for an approval.
+fn suspended_heir(script: &mut Script) {
+    script.exclude_restore();
+    let [mut first, mut heir] = ["first", "heir"].map(|name| Parent::new(script, APPLICATION, name));
+    first.policies =
+        vec![policy("share", "shared-resource", json!({"rules": [{"selector": {"resourceTypes": [CLAIM]}}]}))];
+    heir.policies.clone_from(&first.policies);
+    let data = [claim(&script.path("data"))];
+    let id = Id::of(&data[0]);
+    first.deploy(script, &data);
+    script.stays(&id);
+    let mut gated = heir.declaring(&data);
+    gated["spec"]["workflow"] = json!({"steps": [{"name": "approve-main", "type": "suspend"}, deployment_of("main")]});
+    script.apply(gated);
+    script.expect(&heir.id, in_phase("workflowSuspending"));
+    let removal = Removal::pick(script);
+    // A recovery would report the waiting deletion as stuck.
+    script.add([Step::Do(User::Admin, first.withdrawal(removal)), seconds(60)]);
+    script.act(User::Admin, Operation::Approve(heir.id.clone(), Choice::First));
+    script.expect(&id, json!({"metadata": {"labels": {"app.oam.dev/name": "heir"}}}));
+    script.expect_existence(&first.id, removal == Removal::Edit);
+}
+
+/// An object stays protected until the last parent that protects it has left.
+fn shared_protection(script: &mut Script) {
+    let settings = config_map(&script.path("settings"), json!({"version": "1"}));
+    let id = Id::of(&settings);
+    let block = json!({"rawItems": [settings], "policy": {"creation": "Merge", "deletion": "Orphan"}});
+    let spec = json!({"spec": {"resyncPeriod": "24h", "scope": "None", "resources": [block]}});
+    let mut parents =
+        ["first", "second"].map(|name| object(REPLICATION, &format!("{}-{name}", script.name), spec.clone()));
+    parents.iter().for_each(|parent| script.apply(parent.clone()));
+    script.dice.shuffle(&mut parents);
+    let edit = Operation::Tamper(id.clone(), json!({"data": {"version": "2"}}));
+    for parent in &parents {
+        script.expect_version(&id, "1");
+        script.rejects(User::Admin, edit.clone(), "protected");
+        script.delete(&Id::of(parent));
+    }
+    script.recover();
+    script.act(User::Admin, edit);
+    script.expect_version(&id, "2");
 }

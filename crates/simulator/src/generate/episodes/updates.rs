@@ -1,10 +1,10 @@
 //! The rules for updates that destroy data, and for the values that a rollback keeps.
 
 use super::Episode;
-use super::parent::{APPLICATION, Parent, database, in_phase, shop, shop_ids, versioned};
+use super::parent::{APPLICATION, Parent, database, in_phase, shop, shop_ids, versioned, with_condition};
 use super::script::Script;
 use crate::generate::manifests::{claim, component, object, policy, workload};
-use crate::id::{CLAIM, Id};
+use crate::id::{AUTO_ROLLBACK, CLAIM, Id};
 use crate::scenario::{Operation, User};
 use serde_json::{Value, json};
 
@@ -13,6 +13,9 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("added-replicas", added_replicas),
     Episode::new("recreated-claim", recreated_claim),
     Episode::new("lasting-values", lasting_values),
+    Episode::new("reverted-replicas", reverted_replicas),
+    Episode::new("protected-claims", protected_claims),
+    Episode::new("revocable-recreation", revocable_recreation),
 ];
 
 fn scaled(script: &Script, replicas: u32, when_scaled: &str) -> [Value; 1] {
@@ -87,4 +90,58 @@ fn lasting_values(script: &mut Script) {
     script.act(User::Admin, Operation::Rollback(application));
     script.expect_version(&settings, "1");
     script.expect(&web, json!({"spec": {"template": {"spec": {"containers": [{"image": "web:1"}]}}}}));
+}
+
+/// With `--semantics 0.5`, a rollback does not scale claims away, nor does the edit of a parent of the Application.
+fn reverted_replicas(script: &mut Script) {
+    let parent = Parent::new(script, APPLICATION, "parent");
+    let child = script.dice.percent(50).then(|| Parent::new(script, APPLICATION, "child"));
+    for replicas in [1, 2] {
+        let set = scaled(script, replicas, "Delete");
+        let objects = child.as_ref().map_or(set.clone(), |child| [child.declaring(&set)]);
+        parent.deploy(script, &objects);
+    }
+    let added = script.id(CLAIM, "state-db-1");
+    script.expect_existence(&added, true);
+    if script.is_strict() {
+        script.stays(&added);
+    } else {
+        script.mark(&added);
+    }
+    script.act(User::Admin, Operation::Rollback(parent.id.clone()));
+    let keeper = child.unwrap_or(parent);
+    script.expect(&keeper.id, with_condition("DataKept", "True"));
+}
+
+/// With `--semantics 0.5`, a `garbage-collect` rule for claims also protects those of a StatefulSet.
+fn protected_claims(script: &mut Script) {
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    let rule = json!({"selector": {"resourceTypes": [CLAIM]}, "strategy": "never"});
+    parent.policies = vec![policy("keep", "garbage-collect", json!({"rules": [rule]}))];
+    let set = |script: &Script, replicas: u32| {
+        let mut set = database(script, "Delete", None);
+        set["spec"]["replicas"] = replicas.into();
+        [set]
+    };
+    let data = ["state-db-0", "state-db-1"].map(|name| script.id(CLAIM, name));
+    parent.deploy(script, &set(script, 2));
+    script.expect_existence(&data[1], true);
+    parent.deploy(script, &set(script, 1));
+    script.expect_existence(&data[1], script.is_strict());
+    parent.withdraw(script);
+    script.expect_existence(&data[0], script.is_strict());
+}
+
+/// Under automatic rollbacks, `recreateFields` replaces no claim.
+fn revocable_recreation(script: &mut Script) {
+    let mut parent = Parent::new(script, APPLICATION, "parent");
+    let rule = json!({"selector": {"resourceTypes": [CLAIM]}, "strategy": {"recreateFields": ["spec.accessModes"]}});
+    parent.policies = vec![policy("update", "resource-update", json!({"rules": [rule]}))];
+    parent.annotations[AUTO_ROLLBACK] = "5m".into();
+    let mut data = [claim(&script.path("data"))];
+    parent.deploy(script, &data);
+    script.stays(&Id::of(&data[0]));
+    data[0]["spec"]["accessModes"] = json!(["ReadWriteMany"]);
+    script.apply(parent.declaring(&data));
+    script.expect(&parent.id, with_condition("DataKept", "True"));
 }

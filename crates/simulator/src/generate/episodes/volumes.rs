@@ -1,11 +1,11 @@
 //! The rules of docs/deletion-reference.md for claims, and for the workloads and passwords that go with them.
 
 use super::Episode;
-use super::parent::{APPLICATION, Parent, REPLICATION, claims, database, password};
-use super::script::Script;
-use crate::generate::manifests::{claim_of, object, volume, workload};
-use crate::id::{CLAIM, CONFIRM, Id, TENANT};
-use crate::scenario::{Decision, Operation, User};
+use super::parent::{APPLICATION, Parent, REPLICATION, Removal, claims, database, password};
+use super::script::{Script, outage, seconds};
+use crate::generate::manifests::{annotated, claim, claim_of, namespace, object, volume, workload};
+use crate::id::{CLAIM, CONFIRM, GENERATED, Id, TENANT};
+use crate::scenario::{Decision, Fault, Operation, Step, User};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
@@ -16,6 +16,10 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("changed-retention", changed_retention),
     Episode::in_tenant("released-volume", released_volume),
     Episode::new("orphaned-volume", orphaned_volume),
+    Episode::new("remaining-mount", remaining_mount),
+    Episode::new("foreign-password", foreign_password),
+    Episode::new("replicated-volume", replicated_volume),
+    Episode::new("unreadable-data", unreadable_data),
 ];
 
 /// The Secret of several held claims stays until the last of them is approved.
@@ -131,4 +135,77 @@ fn orphaned_volume(script: &mut Script) {
     parent.deploy(script, &[secret]);
     parent.deploy(script, &[]);
     parent.expect_held(script, "password", "ClaimsRemain");
+}
+
+/// Returns a Deployment that mounts the claim `data`, and reads the Secret `password`.
+fn consumer(script: &Script) -> Value {
+    let mut web = script.placed(workload("Deployment", "web", "web:1"));
+    web["spec"]["template"]["spec"]["volumes"] = json!([
+        {"name": "data", "persistentVolumeClaim": {"claimName": "data"}},
+        {"name": "password", "secret": {"secretName": "password"}},
+    ]);
+    web
+}
+
+/// With `--semantics 0.5`, an edit deletes neither the claim nor the Secret of a workload that remains.
+fn remaining_mount(script: &mut Script) {
+    let parent = Parent::new(script, APPLICATION, "parent");
+    let [data] = claims(script, ["data"]);
+    let objects = [consumer(script), data, password(script, "password")];
+    parent.deploy(script, &objects);
+    if script.is_strict() {
+        objects.iter().for_each(|object| script.stays(&Id::of(object)));
+        parent.deploy(script, &objects[..1]);
+        parent.expect_held(script, "data", "InUse");
+    }
+}
+
+/// With `--semantics 0.5`, a Secret stays with a claim after another parent has deleted the workload that used both.
+fn foreign_password(script: &mut Script) {
+    let owner = Parent::new(script, APPLICATION, "owner");
+    let user = Parent::pick(script);
+    let secret = password(script, "password");
+    script.prepare(claims(script, ["data"]));
+    owner.deploy(script, std::slice::from_ref(&secret));
+    user.deploy(script, &[consumer(script)]);
+    user.withdraw(script);
+    script.expect_existence(&script.id("Deployment", "web"), false);
+    owner.withdraw(script);
+    script.expect_existence(&Id::of(&secret), script.is_strict());
+}
+
+/// The generated Secret of a replication stays with the volume that it has orphaned.
+fn replicated_volume(script: &mut Script) {
+    script.exclude_restore();
+    let mut parent = Parent::new(script, REPLICATION, "parent");
+    parent.orphans = vec![script.name];
+    let secret = annotated(password(script, "password"), GENERATED, "true");
+    parent.deploy(script, &[secret.clone(), volume(script.name)]);
+    script.stays(&Id::of(&secret));
+    if script.dice.percent(70) {
+        parent.deploy(script, &[secret]);
+    }
+    parent.withdraw(script);
+}
+
+/// A Secret stays with an orphaned claim, and a Namespace with its data, whichever of them cannot be read at first.
+fn unreadable_data(script: &mut Script) {
+    let mut parent = Parent::pick(script);
+    parent.orphans = vec!["data"];
+    let secret = annotated(object("Secret", &script.second_path("password"), json!({})), GENERATED, "true");
+    let objects = [namespace(&script.second_namespace(), json!({})), secret, claim(&script.second_path("data"))];
+    parent.deploy(script, &objects);
+    objects.iter().for_each(|object| script.stays(&Id::of(object)));
+    let removal = Removal::pick(script);
+    // Under the rules of 0.4, a deleted parent's Namespace takes an earlier orphan along.
+    let is_earlier = script.dice.percent(50) && (script.is_strict() || removal == Removal::Edit);
+    let edits = is_earlier.then(|| Operation::Apply(parent.declaring(&objects[..2])));
+    for operation in edits.into_iter().chain([parent.withdrawal(removal)]) {
+        let resource = script.dice.pick(&["persistentvolumeclaims", "secrets", "statefulsets", "pods"]).to_owned();
+        let faults = [Step::Inject(Fault::Unreadable { resource: resource.clone(), seconds: 4 }), outage(&resource, 4)];
+        let fault = script.dice.pick(&faults.each_ref()).clone();
+        script.add([fault, Step::Do(User::Admin, operation), seconds(5)]);
+        script.recover();
+    }
+    script.expect_existence(&parent.id, removal == Removal::Edit);
 }

@@ -15,6 +15,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("lent-labels", lent_labels),
     Episode::new("lent-replicas", lent_replicas),
     Episode::new("shared-target", shared_target),
+    Episode::new("irreversible-value", irreversible_value),
 ];
 
 /// Returns the pattern or the patch of a workload whose container has some fields.
@@ -122,4 +123,17 @@ fn shared_target(script: &mut Script) {
         data[key] = Value::Null;
     }
     script.expect(&id, json!({"data": data}));
+}
+
+/// A value that cannot return, because its object has become immutable, does not keep the other changes from ending.
+fn irreversible_value(script: &mut Script) {
+    let state = |tier, version| json!({"metadata": {"labels": {"tier": tier}}, "data": {"version": version}});
+    let id = script.id("ConfigMap", "limit");
+    script.prepare([object("ConfigMap", &script.path("limit"), state("silver", "low"))]);
+    script.stays(&id);
+    let permit = activate(script, "burst", merging(vec![object("ConfigMap", "limit", state("gold", "high"))]));
+    script.patch(&id, json!({"immutable": true}));
+    end(script, &permit);
+    script.expect(&id, state("silver", "high"));
+    script.expect_existence(&permit, false);
 }
