@@ -126,7 +126,7 @@ impl Controller {
         let waits_for_health = |step: &Step| {
             let state = run.state(&step.name);
             state.is_over()
-                || state.phase == Phase::Pending
+                || matches!(state.phase, Phase::Pending | Phase::Suspending)
                 || state.reason == Reason::Wait && matches!(bare(&step.kind), "apply-component" | "deploy")
         };
         // No watch reports that a request which timed out would now succeed.
@@ -135,12 +135,10 @@ impl Controller {
                 && self.fleet.versions(&pass.object.key()).is_some()
         };
         match run.phase {
-            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => {
-                pass.next.wait(resync_after(WATCHED))
-            }
-            RunPhase::Executing => pass.retry(60),
-            RunPhase::Suspending => {}
-            _ => return,
+            _ if run.is_over() => return,
+            RunPhase::Suspending if !run.is_active(plan) => {}
+            _ if plan.all().all(waits_for_health) && is_watched() => pass.next.wait(resync_after(WATCHED)),
+            _ => pass.retry(60),
         }
         if let Some(delay) = fresh.iter().filter_map(|service| service.proven_in).min() {
             pass.next.poll(delay);

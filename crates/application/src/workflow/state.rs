@@ -301,6 +301,16 @@ impl Run {
         self.steps.get(name).cloned().unwrap_or_default()
     }
 
+    /// Returns whether steps are executed. A user's suspension stops all of them, but a `suspend` step not those that have begun.
+    pub(crate) fn is_active(&self, plan: &Plan) -> bool {
+        let is_gate = |step: &Step| step.kind == "suspend" && self.state(&step.name).phase == Phase::Suspending;
+        let is_under_way = |step: &Step| {
+            let state = self.state(&step.name);
+            step.sub_steps.is_empty() && !state.is_over() && matches!(state.phase, Phase::Running | Phase::Failed)
+        };
+        !self.terminated && (!self.suspended || plan.all().any(is_gate) && plan.all().any(is_under_way))
+    }
+
     /// Returns the steps that can be executed now, in order, and marks those that are skipped. `when` evaluates an `if`
     /// condition.
     pub fn next<'a>(
@@ -309,7 +319,7 @@ impl Run {
         now: Timestamp,
         when: &dyn Fn(&str, &Run) -> Result<bool, String>,
     ) -> Vec<&'a Step> {
-        if self.suspended || self.terminated {
+        if !self.is_active(plan) {
             return Vec::new();
         }
         let mut ready = Vec::new();
@@ -335,7 +345,7 @@ impl Run {
     ) {
         for (index, step) in steps.iter().enumerate() {
             let state = self.state(&step.name);
-            if state.is_over() || state.phase == Phase::Suspending {
+            if state.is_over() || state.phase == Phase::Suspending || state.phase == Phase::Pending && self.suspended {
                 continue;
             }
             let is_over = |name: &str| self.steps.get(name).is_some_and(StepState::is_over);
@@ -601,6 +611,22 @@ mod tests {
         assert_eq!(run.next(&plan, now, &|_, _| Ok(true)).len(), 0);
         run.resume(&plan);
         assert_eq!(run.next(&plan, now, &|_, _| Ok(true)).len(), 1);
+    }
+
+    #[test]
+    fn a_step_that_has_begun_continues_beside_a_gate_but_not_under_a_suspension() {
+        let steps =
+            r#"[{"name":"gate","type":"suspend"},{"name":"a","type":"t"},{"name":"b","type":"t","dependsOn":["a"]}]"#;
+        let (plan, now) = (of(steps, "DAG"), Timestamp::UNIX_EPOCH);
+        let ready =
+            |run: &mut Run| Vec::from_iter(run.next(&plan, now, &|_, _| Ok(true)).iter().map(|it| it.name.clone()));
+        let mut run = Run::new("v1", now);
+        run.note(&plan.steps[1], StepOutcome::Waiting("not ready".to_owned()), now);
+        assert_eq!(ready(&mut Run { suspended: true, ..run.clone() }), [""; 0]);
+        run.note(&plan.steps[0], StepOutcome::Suspended(None), now);
+        assert_eq!(ready(&mut run), ["a"]);
+        run.note(&plan.steps[1], StepOutcome::Succeeded(Value::Null), now);
+        assert_eq!(ready(&mut run), [""; 0]);
     }
 
     #[test]
