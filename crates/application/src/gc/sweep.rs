@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::Api;
 use compact_str::CompactString;
 use futures_util::FutureExt;
-use keeper::internal::prune::Guard;
+use keeper::internal::prune::{Guard, Reason};
 use keeper::internal::removal::{Cause, Obstacle, Verdict};
 use object::{Value, map};
 use runtime::status::is_deleted;
@@ -95,7 +95,15 @@ impl Dispatcher<'_> {
             }
         }
         decided.retain(|(item, _)| item.tracker.is_none() && !is_deleted(item.object()));
-        let gone = self.remove_all(&decided, garbage, &mut rest).await;
+        // A Secret is orphaned before its data, whose decision would otherwise expire without it.
+        let (secrets, others): (Vec<_>, Vec<_>) = decided.iter().partition(|(item, verdict)| {
+            (item.cause, *verdict) == (Cause::Held(Reason::NeededByData), Verdict::Orphan)
+        });
+        let mut gone = self.remove_all(&secrets, garbage, &mut rest).await;
+        let is_reachable = |(item, _): &(&Item, Verdict)| !matches!(item.found, Found::Unreachable(_));
+        if secrets.iter().filter(|it| is_reachable(it)).all(|(item, _)| gone.contains(&item.entry.key())) {
+            gone.extend(self.remove_all(&others, garbage, &mut rest).await);
+        }
         self.forget(Slot::Root, &gone).await?;
         // A held object that is no longer garbage may be one that the current version has again.
         let deletions = decided.iter().filter(|(item, _)| item.entry.deleted).map(|(item, _)| item.entry.key());
@@ -107,7 +115,8 @@ impl Dispatcher<'_> {
         rest.into_result()
     }
 
-    /// Moves the held objects into the root tracker. One that is being deleted is no longer held.
+    /// Moves the held objects into the root tracker. One that is being deleted is no longer held, nor is a Secret that goes with
+    /// the last data of its component: the approval of that data expires even if deleting the Secret fails.
     async fn record_holds(&mut self, garbage: &Garbage, decided: &[(&Item, Verdict)]) -> Result<(), Error> {
         let is_affected = |(item, verdict): &&(&Item, Verdict)| {
             matches!(verdict, Verdict::Hold(_)) || matches!(item.cause, Cause::Held(_))
@@ -115,6 +124,13 @@ impl Dispatcher<'_> {
         if !decided.iter().any(|it| is_affected(&it)) {
             return Ok(());
         }
+        let held = decided.iter().filter(|(_, verdict)| matches!(verdict, Verdict::Hold(_)));
+        let held: HashSet<&String> = held.flat_map(|(item, _)| &item.part.units).collect();
+        let follows_data = |item: &Item, verdict: Verdict| {
+            item.cause == Cause::Held(Reason::NeededByData)
+                && verdict.is_deletion()
+                && !item.part.units.iter().any(|unit| held.contains(unit))
+        };
         if let (None, Some((other, _))) = (&self.trackers.root, garbage.trackers.first()) {
             let [namespace, name, uid] =
                 [names::APP_NAMESPACE, names::APP_NAME, names::APP_UID].map(|it| other.label(it));
@@ -126,7 +142,7 @@ impl Dispatcher<'_> {
                 if let Verdict::Hold(reason) = *verdict {
                     holds.insert(item.entry.key(), Hold { reason, uid: item.uid().to_owned() });
                     entries.push(Entry { deleted: false, ..item.entry.clone() });
-                } else if is_deleted(item.object()) {
+                } else if is_deleted(item.object()) || follows_data(item, *verdict) {
                     holds.remove(&item.entry.key());
                     entries.push(Entry { deleted: true, ..item.entry.clone() });
                 }
