@@ -79,7 +79,12 @@ impl Dispatcher<'_> {
         if self.remove_all(&spared, garbage, &mut rest).await.len() < spared.len() {
             return rest.into_result();
         }
-        decided.retain(|(_, verdict)| !matches!(verdict, Verdict::Hold(_)));
+        for (item, _) in decided.extract_if(.., |(_, verdict)| matches!(verdict, Verdict::Hold(_))) {
+            // No decision can name an object until its UID has been read.
+            if let (Found::Failed(why), "") = (&item.found, item.uid()) {
+                rest.errors.push(why.clone());
+            }
+        }
         for (index, (tracker, fate)) in garbage.trackers.iter().enumerate() {
             let own: Vec<_> = decided.iter().filter(|(item, _)| item.tracker == Some(index)).copied().collect();
             if self.remove_all(&own, garbage, &mut rest).await.len() < own.len() {
