@@ -109,7 +109,8 @@ impl Gatekeeper<'_, '_, '_> {
         while self.progress.lock().leftovers.has_name(name) {
             let is_member = |live: &Value| self.inventory.role(live) == Role::Member;
             let Some(live) = self.find(path).await?.filter(is_member) else { break };
-            let patch = self.progress.lock().leftovers.take(&live).map_err(String::from)?;
+            let is_rollback = self.progress.lock().rollback.has_begun;
+            let patch = self.progress.lock().leftovers.take(&live, is_rollback).map_err(String::from)?;
             let Some(body) = patch else { break };
             let (method, path, query) = (Method::PATCH, path.to_owned(), "fieldManager=helm".to_owned());
             let response = self.write(Write { method, path, query, content_type: MERGE_PATCH, body }).await?;

@@ -50,10 +50,18 @@ impl Leftovers {
 
     /// Returns the next merge patch that removes leftovers from a live object. It sets the new manifest in the same write, so that
     /// no Pod starts with a state that no revision has.
-    pub fn take(&mut self, live: &Value) -> Result<Option<Value>, MergeError> {
+    pub fn take(&mut self, live: &Value, is_rollback: bool) -> Result<Option<Value>, MergeError> {
         let Some(wanted) = self.wanted.iter().find(|it| describes(it, live)) else { return Ok(None) };
         while let Some(index) = self.failed.iter().position(|it| describes(it, live)) {
             if let Some(patch) = three_way::removal(live, &self.failed.swap_remove(index), wanted)? {
+                return Ok(Some(patch));
+            }
+            // After a failed rollback, Helm compares two equal manifests, and sends no patch that could keep the passwords.
+            let mut patch = Value::Null;
+            if is_rollback {
+                self.keep_passwords(live, &mut patch);
+            }
+            if patch != Value::Null {
                 return Ok(Some(patch));
             }
         }
@@ -123,9 +131,9 @@ mod tests {
         let mut leftovers = Leftovers::new(Vec::new(), vec![pod("{name: A}"), pod("{name: A}, {name: DEBUG}")]);
         assert!(!leftovers.has_name("web"));
         leftovers.note_revision(vec![pod("{name: A}")]);
-        let Ok(Some(patch)) = leftovers.take(&live) else { panic!("expected a patch") };
+        let Ok(Some(patch)) = leftovers.take(&live, false) else { panic!("expected a patch") };
         assert_eq!(patch::merge::apply(live.clone(), patch), pod("{name: A}, {name: INJECTED}"));
-        assert_eq!(leftovers.take(&live).unwrap(), None);
+        assert_eq!(leftovers.take(&live, false).unwrap(), None);
     }
 
     #[test]
