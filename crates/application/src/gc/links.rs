@@ -10,7 +10,7 @@ use keeper::internal::prune::is_parent;
 use keeper::internal::removal::links::{self, NEEDED_BY, Volume, Volumes};
 use keeper::internal::removal::{Cause, Consumed, Role, Standing, Verdict};
 use keeper::{Identity, Kind, ObjectKey};
-use object::map;
+use object::{Value, map};
 use runtime::internal::Semantics;
 
 use super::garbage::{Found, Garbage, Item};
@@ -188,21 +188,22 @@ impl Garbage {
 }
 
 impl Link {
-    /// Stores the link, if the Secret exists and has a parent that would respect it.
-    pub async fn store(&self, writer: Writer<'_>) -> Result<(), Error> {
+    /// Stores the link, if the Secret exists and has a parent that would respect it. Returns the Secret before and after a write.
+    pub async fn store(&self, writer: Writer<'_>) -> Result<Option<[Value; 2]>, Error> {
         let Entry { cluster, identity, .. } = &self.secret;
         let failed = |error| Error::request(identity, error);
         let client = writer.fleet.client_as(cluster, None).map_err(Error::Cluster)?;
         let live = client.api(&SECRETS).find(&identity.namespace, &identity.name).await.map_err(failed)?;
-        let Some(live) = live.filter(links::is_linkable) else { return Ok(()) };
+        let Some(live) = live.filter(links::is_linkable) else { return Ok(None) };
         let Some(annotation) = links::extended(&client, &live, &self.volumes).await.map_err(failed)? else {
-            return Ok(());
+            return Ok(None);
         };
         let metadata =
             map! { "resourceVersion" => live.resource_version(), "annotations" => map! { NEEDED_BY => annotation } };
         let patch = Patch::Merge(map! { "metadata" => metadata }.into());
         let cluster = writer.finalizer_cluster(cluster).map_err(Error::Cluster)?;
-        cluster.patch(identity, &patch, &patching(false)).await.map(drop).map_err(failed)
+        let written = cluster.patch(identity, &patch, &patching(false)).await.map_err(failed)?;
+        Ok(Some([live, written]))
     }
 }
 

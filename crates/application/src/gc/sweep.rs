@@ -1,6 +1,6 @@
 //! Removes garbage. An unreachable cluster delays only the trackers that have objects in it.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use client::Api;
@@ -14,6 +14,7 @@ use runtime::status::is_deleted;
 use super::garbage::{Found, Garbage, Item};
 use super::order::Dependencies;
 use super::{GcDecision, Occasion};
+use crate::api::metadata::Object;
 use crate::api::names;
 use crate::dispatch::record::{Slot, update};
 use crate::dispatch::{Dispatcher, Error, joined, located, side_by_side};
@@ -54,10 +55,14 @@ impl Dispatcher<'_> {
         self.record_holds(garbage, &decided).await?;
         let mut rest = Rest::default();
         for link in garbage.links(verdicts) {
-            if let Err(error) = Box::pin(link.store(self.writer)).await {
-                rest.note_failure(self.writer.fleet.trouble(&link.secret.cluster), error.into());
-                let sources = decided.iter_mut().enumerate().filter(|(position, _)| link.sources.contains(position));
-                sources.for_each(|(_, (_, verdict))| *verdict = Verdict::Wait(Obstacle::Unknown));
+            match Box::pin(link.store(self.writer)).await {
+                Ok(write) => rest.linked.extend(write.map(|write| (link.secret.key(), write))),
+                Err(error) => {
+                    rest.note_failure(self.writer.fleet.trouble(&link.secret.cluster), error.into());
+                    let sources =
+                        decided.iter_mut().enumerate().filter(|(position, _)| link.sources.contains(position));
+                    sources.for_each(|(_, (_, verdict))| *verdict = Verdict::Wait(Obstacle::Unknown));
+                }
             }
         }
         let api = self.api();
@@ -183,13 +188,18 @@ impl Dispatcher<'_> {
         let removals =
             items.iter().filter(|(item, _)| due.contains(&item.entry.key())).filter_map(|(item, verdict)| {
                 let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };
+                let live = match rest.linked.get(&entry.key()) {
+                    Some([before, after]) if before.resource_version() == live.resource_version() => after,
+                    _ => live,
+                };
                 let (writer, facts, verdict) = (self.writer, item.facts, *verdict);
                 Some((
                     entry.cluster.clone(),
                     async move { (entry, writer.execute(entry, live, facts, verdict).await) }.boxed(),
                 ))
             });
-        for (entry, outcome) in side_by_side(removals.collect()).await {
+        let outcomes = side_by_side(removals.collect()).await;
+        for (entry, outcome) in outcomes {
             match outcome {
                 Ok(true) => _ = gone.insert(entry.key()),
                 Ok(false) => {}
@@ -276,6 +286,8 @@ struct Rest {
     /// The message about an object that waits for another Application.
     handover: Option<String>,
     errors: Vec<String>,
+    /// The Secrets before and after their links were stored. That write does not outdate their verdicts.
+    linked: HashMap<ResourceKey, [Value; 2]>,
 }
 
 impl Rest {
