@@ -2,7 +2,8 @@
 
 use crate::Error;
 use crate::dice::Dice;
-use crate::id::{CLAIM, CRD, Id, is_terminating, text};
+use crate::generate::manifests::{custom_kind, object};
+use crate::id::{CLAIM, CRD, FAILED_RESTORE, Id, is_terminating, text};
 use crate::scenario::Order;
 use crate::state::State;
 use crate::user::{api_of, convert};
@@ -44,6 +45,19 @@ fn is_saved(state: &State, id: &Id, object: &Value) -> bool {
     }
     let (group, _version) = text(object, "/apiVersion").split_once('/').unwrap_or_default();
     CLUSTER_KINDS.contains(&id.kind.as_str()) || MANAGER_GROUPS.iter().any(|end| group.ends_with(end))
+}
+
+/// Returns the CRD of Velero's Restores, and a Restore that has errors.
+pub fn failure_report() -> [Value; 2] {
+    let mut kind = custom_kind("Restore", &[]);
+    (kind["metadata"]["name"], kind["spec"]["group"]) = ("restores.velero.io".into(), "velero.io".into());
+    kind["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-preserve-unknown-fields"] = true.into();
+    [kind, object("Restore", FAILED_RESTORE, json!({"status": {"phase": "PartiallyFailed"}}))]
+}
+
+/// Gives an object the label by which Velero names that Restore.
+pub fn label(object: &mut Value) {
+    object["metadata"]["labels"]["velero.io/restore-name"] = Id::new("Restore", FAILED_RESTORE).name.into();
 }
 
 /// Restores one object. An existing object stays as it is, except that a Secret gets its saved data.

@@ -105,6 +105,9 @@ pub mod marks {
     pub const REVOCABLE: &str = "simulator.test/revocable";
 }
 
+/// The path of the Restore by which the backup tool reports errors.
+pub const FAILED_RESTORE: &str = "default/partial";
+
 /// The value that users write into the objects that they edit by hand.
 pub const EDITED: &str = "edited";
 
@@ -169,6 +172,7 @@ impl Id {
             "StorageClass" => "storage.k8s.io/v1",
             CRD => "apiextensions.k8s.io/v1",
             "Database" | "Tuning" | "Queue" | "Workspace" => "simulator.test/v1",
+            "Restore" => "velero.io/v1",
             "Lease" => "coordination.k8s.io/v1",
             "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
             "Job" | "CronJob" => "batch/v1",

@@ -111,6 +111,9 @@ pub enum Step {
     Restore {
         order: Order,
         downtime: u64,
+        /// The objects that the tool fails to restore, which it reports as Velero does.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        lacks: Vec<Id>,
     },
     Inject(Fault),
     /// Lets time pass. It first releases the request that the previous wait has held.
@@ -215,6 +218,12 @@ pub enum Operation {
     Rollback(Id),
     /// Rolls an Application back with `--hold`.
     Hold(Id),
+    /// Pauses an Application for some seconds.
+    Pause(Id, u64),
+    /// Ends the wait of a parent for the restore of a namespace.
+    SkipRestore(Id, String),
+    /// Deletes an Application with `--orphan`.
+    Abandon(Id),
     /// Deletes an Application with `--force`.
     Force(Id),
     /// Detaches the cluster of a Secret with `--delete`, or else with `--orphan`.
@@ -246,6 +255,9 @@ impl Operation {
             | Operation::Terminate(id)
             | Operation::Rollback(id)
             | Operation::Hold(id)
+            | Operation::Pause(id, _)
+            | Operation::SkipRestore(id, _)
+            | Operation::Abandon(id)
             | Operation::Force(id)
             | Operation::Detach { secret: id, .. }
             | Operation::Reclaim(id) => id.clone(),

@@ -120,7 +120,9 @@ impl Session {
             Step::Await(user, operation) => self.perform_and_wait(*user, operation).await?,
             Step::Race(point, user, operation) => self.race(*point, *user, operation).await?,
             Step::Together(operations) => self.perform_together(operations).await?,
-            Step::Restore { order, downtime } => self.restore(*order, Duration::from_secs(*downtime)).await?,
+            Step::Restore { order, downtime, lacks } => {
+                self.restore(*order, Duration::from_secs(*downtime), lacks).await?
+            }
             Step::Inject(Fault::LoseResponse) => self.held = self.held.take().map(Held::with_lost_response),
             Step::Inject(fault) => {
                 if let Some(seconds) = fault.seconds() {
@@ -275,9 +277,10 @@ impl Session {
     }
 
     /// Replaces the cluster with a new one, and restores a backup into it while its manager runs.
-    async fn restore(&mut self, order: Order, downtime: Duration) -> Result<(), Error> {
+    async fn restore(&mut self, order: Order, downtime: Duration, lacks: &[Id]) -> Result<(), Error> {
         self.wait(Wait::Recovery).await?;
         let mut pending = backup::take(self.state(), order);
+        pending.retain(|object| !lacks.contains(&Id::of(object)));
         self.world.stop();
         sleep(downtime).await;
         let world = World::start(&self.world.scenario, self.report.clone()).await?;
@@ -293,6 +296,13 @@ impl Session {
         }
 
         let client = self.world.client(User::Admin).with_user_agent("backup");
+        if !lacks.is_empty() {
+            pending.iter_mut().for_each(backup::label);
+            for object in backup::failure_report() {
+                user::apply(&client, &object).await?;
+                sleep(IDLE).await;
+            }
+        }
         for attempt in 1..=RESTORE_ATTEMPTS {
             for object in std::mem::take(&mut pending) {
                 match backup::restore(&client, &object).await {

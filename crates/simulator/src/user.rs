@@ -4,7 +4,7 @@ use crate::Error;
 use crate::id::{ANY, APPLY_SET, CLAIM, Id, TRACKING, held, items, text, uid};
 use crate::scenario::{Cascade, Choice, Decision, Operation};
 use crate::waiting::Request;
-use application::internal::operations::{Applications, RollbackRequest, Seen, summary};
+use application::internal::operations::{Applications, RollbackRequest, Seen, pause, summary};
 use application::multicluster::{Connector, Fleet};
 use application::ops::detach::{Cleanup, Plan};
 use application::ops::{FIELD_MANAGER, delete, rollback, workflow};
@@ -87,6 +87,14 @@ impl Terminal {
                 let request = RollbackRequest { holds: true, ..RollbackRequest::default() };
                 self.applications().rollback(namespace, name, request).await?;
             }
+            Operation::Pause(_, seconds) => {
+                _ = pause(client, namespace, name, Some(Duration::from_secs(*seconds))).await?
+            }
+            Operation::SkipRestore(_, place) => {
+                let annotations = json!({"tenancy.stanchion.dev/skip-restore": format!("{:.0} {place}", clock::now())});
+                self.patch(&id, &json!({"metadata": {"annotations": annotations}}), &PatchParams::default()).await?;
+            }
+            Operation::Abandon(_) => delete::delete(client, namespace, name, true).await?,
             Operation::Force(_) => {
                 let fleet = Fleet::read(client, self.connector.clone(), CLUSTER_NAMESPACE).await?;
                 delete::force(client, &fleet, &convert(&seen)?, false).await?;

@@ -146,7 +146,7 @@ fn invalid_limit(script: &mut Script) {
     parent.expect_held(script, "data", "InvalidSetting");
 }
 
-/// `app delete --force` deletes only what the manager would.
+/// `app delete --force` deletes only what the manager would, and `--orphan` nothing.
 fn forced_deletion(script: &mut Script) {
     let mut parent = Parent::new(script, APPLICATION, "parent");
     parent.orphans = vec!["orphaned"];
@@ -157,6 +157,10 @@ fn forced_deletion(script: &mut Script) {
     script.mark(&marked);
     script.act(User::Admin, Operation::Force(parent.id.clone()));
     [&parent.id, &plain].into_iter().for_each(|id| script.expect_existence(id, false));
+    parent.deploy(script, &data[..1]);
+    script.stays(&plain);
+    script.act(User::Admin, Operation::Abandon(parent.id.clone()));
+    script.expect_existence(&parent.id, false);
 }
 
 /// A claim that a changed Policy moves to another namespace is held.

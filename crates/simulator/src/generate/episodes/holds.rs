@@ -1,10 +1,10 @@
 //! The rules of docs/deletion-reference.md for held objects and limits.
 
 use super::Episode;
-use super::parent::{APPLICATION, Parent, Removal, claims, password, with_condition};
+use super::parent::{APPLICATION, Parent, REPLICATION, Removal, claims, password, with_condition};
 use super::script::{Script, blindness, seconds};
 use crate::generate::manifests::{claim, config_map, namespace, object, policy, tenant_namespace};
-use crate::id::{CONFIRM, EDITED, Id, MAX_COUNT};
+use crate::id::{CONFIRM, CORDONED, EDITED, Id, MAX_COUNT};
 use crate::scenario::{Decision, Operation, Step, User};
 use serde_json::json;
 
@@ -17,6 +17,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("used-tenant", used_tenant),
     Episode::new("rolled-back-data", rolled_back_data),
     Episode::new("recreated-application", recreated_application),
+    Episode::in_tenant("waiting-approval", waiting_approval),
+    Episode::new("waiting-prune", waiting_prune),
 ];
 
 /// Data that needs a confirmation stays until a decision names it.
@@ -151,4 +153,42 @@ fn recreated_application(script: &mut Script) {
     parent.expect_hold(script);
     script.patch(&Id::of(&objects[0]), json!({"data": {"version": EDITED}}));
     script.expect_version(&Id::of(&objects[0]), "1");
+}
+
+/// An approval lasts while the deletion waits for the end of a cordon.
+fn waiting_approval(script: &mut Script) {
+    script.exclude_restore();
+    let mut parent = Parent::pick(script);
+    parent.annotations[CONFIRM] = "true".into();
+    let data = claim(&script.second_path("data"));
+    let cordon = |script: &mut Script, value: Option<&str>| {
+        script.patch(
+            &Id::new("Namespace", &script.second_namespace()),
+            json!({"metadata": {"labels": {CORDONED: value}}}),
+        );
+        script.recover();
+    };
+    parent.deploy(script, std::slice::from_ref(&data));
+    script.stays(&Id::of(&data));
+    parent.deploy(script, &[]);
+    parent.expect_hold(script);
+    cordon(script, Some("true"));
+    script.act(User::Admin, Operation::Decide(parent.id.clone(), Decision::Delete));
+    script.lift();
+    cordon(script, None);
+    script.expect_existence(&Id::of(&data), false);
+}
+
+/// An object whose deletion waits for an heir counts toward the limit of a prune.
+fn waiting_prune(script: &mut Script) {
+    let [mut parent, heir] = ["parent", "heir"].map(|name| Parent::new(script, REPLICATION, name));
+    parent.annotations[MAX_COUNT] = "1".into();
+    let data = claims(script, ["wanted", "other"]);
+    parent.deploy(script, &data);
+    let mut cordoned = heir.declaring(&data[..1]);
+    cordoned["spec"]["cordoned"] = true.into();
+    script.apply(cordoned);
+    script.stays(&Id::of(&data[1]));
+    parent.deploy(script, &[]);
+    parent.expect_held(script, "other", "LimitExceeded");
 }

@@ -100,9 +100,9 @@ pub fn scenario(seed: u64, turn: u64) -> Scenario {
     let mut chosen = Vec::from_iter((turn * PER_SEED..).take(PER_SEED as usize).map(|slot| *cyclic(&ordinary, slot)));
     dice.shuffle(&mut chosen);
     // A restore is part of the first episode, so that the backup has only its objects.
-    let has_own_restore = turn % 3 != 1;
+    let has_own_restore = turn % 4 != 1;
     if has_own_restore {
-        chosen.insert(0, cyclic(restores::EPISODES, turn - (turn + 1) / 3));
+        chosen.insert(0, cyclic(restores::EPISODES, turn - (turn + 2) / 4));
     }
     let mut retains_volumes = dice.percent(25);
     let mut steps = Vec::new();

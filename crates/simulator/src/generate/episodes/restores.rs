@@ -7,9 +7,9 @@ use super::parent::{
 use super::permits::{activate, merging};
 use super::pools::{offer, pool_claim};
 use super::replications::{replication, reusing_block};
-use super::script::Script;
-use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, role_binding};
-use crate::id::{CONFIRM, EDITED, FORMER_TENANT, Id};
+use super::script::{Script, seconds};
+use crate::generate::manifests::{chart, claim, component, config_map, job, namespace, object, role_binding};
+use crate::id::{ANY, CONFIRM, EDITED, FAILED_RESTORE, FORMER_TENANT, Id};
 use crate::scenario::{Choice, Decision, Operation, User};
 use serde_json::json;
 
@@ -25,6 +25,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::in_tenant("restored-password", restored_password),
     Episode::new("restored-values", restored_values),
     Episode::new("restored-loan", restored_loan),
+    Episode::in_tenant("partial-restore", partial_restore),
 ];
 
 /// A restored workflow requests its approval again, and does not repeat a Job that has completed.
@@ -35,11 +36,13 @@ fn restored_workflow(script: &mut Script) {
         json!([deployment_of("migration"), {"name": "approve-settings", "type": "suspend"}, deployment_of("settings")]);
     let approval = Operation::Approve(application.clone(), Choice::First);
     script.apply(shop(script, json!({"components": components, "workflow": {"steps": steps}})));
+    let setup = json!({"spec": {"components": [component("setup", vec![job("setup", 2)])]}});
+    script.apply(object(APPLICATION, &script.path("setup"), setup));
     script.recover();
     script.act(User::Admin, approval.clone());
     script.expect(&application, in_phase("running"));
     script.stays(&settings);
-    script.stays_missing(&script.id("Job", "migration"));
+    script.stays_missing(&script.id("Job", ANY));
     script.restore();
     script.expect(&application, in_phase("workflowSuspending"));
     script.act(User::Admin, approval);
@@ -216,4 +219,22 @@ fn restored_loan(script: &mut Script) {
     script.restore();
     [&parent.id, &access].into_iter().for_each(|id| script.expect_existence(id, false));
     script.expect_existence(&data, true);
+}
+
+/// A parent creates no empty claim while a Restore has errors, except in a namespace for which a user ends the wait.
+fn partial_restore(script: &mut Script) {
+    script.exclude_restore();
+    let parent = Parent::pick(script);
+    let data = [script.path("data"), script.second_path("data")].map(|path| claim(&path));
+    let [first, second] = data.each_ref().map(Id::of);
+    parent.deploy(script, &data);
+    script.restore_without(vec![first.clone(), second.clone()]);
+    script.expect_existence(&first, false);
+    script.stays_missing(&second);
+    script.act(User::Admin, Operation::SkipRestore(parent.id.clone(), first.namespace.clone()));
+    script.expect_existence(&first, true);
+    script.lift();
+    script.delete(&Id::new("Restore", FAILED_RESTORE));
+    script.add([seconds(300)]);
+    script.expect_existence(&second, true);
 }

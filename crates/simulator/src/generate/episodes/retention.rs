@@ -14,6 +14,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("replaced-claim", replaced_claim),
     Episode::in_tenant("foreign-volume", foreign_volume),
     Episode::in_tenant("exempt-volumes", exempt_volumes),
+    Episode::in_tenant("awaited-volume", awaited_volume),
 ];
 
 fn volumes() -> Id {
@@ -135,4 +136,22 @@ fn exempt_volumes(script: &mut Script) {
     script.delete(&kept[1]);
     script.add([seconds(RETENTION.as_secs())]);
     expect_retained(script, &kept[1], "Released");
+}
+
+/// A released volume does not expire while a claim names it.
+fn awaited_volume(script: &mut Script) {
+    let mut disk = volume(script.name);
+    disk["metadata"]["labels"][TENANT] = script.name.into();
+    disk["spec"]["persistentVolumeReclaimPolicy"] = "Delete".into();
+    let data = claim_of(&script.path("data"), &disk);
+    let id = Id::of(&data);
+    script.prepare([disk.clone(), data.clone()]);
+    expect_retained(script, &id, "Bound");
+    script.never(&Id::of(&disk), json!({"spec": {"persistentVolumeReclaimPolicy": "Delete"}}));
+    script.delete(&id);
+    expect_retained(script, &id, "Released");
+    script.apply(data);
+    script.add([seconds(RETENTION.as_secs())]);
+    script.act(User::Admin, Operation::Reclaim(id.clone()));
+    expect_retained(script, &id, "Bound");
 }

@@ -25,6 +25,8 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("failed-first-version", failed_first_version),
     Episode::new("crowded-rollback", crowded_rollback),
     Episode::new("stopped-workload", stopped_workload),
+    Episode::new("timed-pause", timed_pause),
+    Episode::new("lent-publish-version", lent_publish_version),
 ];
 
 /// Returns a version whose workflow fails after it has applied its ConfigMap.
@@ -54,7 +56,7 @@ fn end_hold(script: &mut Script, application: &Id) {
     script.patch(application, json!({"metadata": {"annotations": {HOLD: null}}}));
 }
 
-/// A rollback returns to the last earlier version that has succeeded.
+/// A rollback returns to the last earlier version that has succeeded. With `--semantics 0.5`, the next one goes further back.
 fn default_target(script: &mut Script) {
     let (application, settings) = shop_ids(script);
     let mut versions =
@@ -69,6 +71,10 @@ fn default_target(script: &mut Script) {
     script.act(User::Admin, Operation::Rollback(application.clone()));
     script.expect_version(&settings, "2");
     script.expect(&application, in_phase("running"));
+    if script.is_strict() {
+        script.act(User::Admin, Operation::Rollback(application));
+        script.expect_version(&settings, "1");
+    }
 }
 
 /// A hold outlasts the same spec, and ends with its annotation or with the next version.
@@ -279,4 +285,30 @@ fn stopped_workload(script: &mut Script) {
     script.lift();
     script.add([seconds(300)]);
     script.expect_existence(&Id::of(&data), false);
+}
+
+/// A pause with a duration lasts that long.
+fn timed_pause(script: &mut Script) {
+    script.exclude_restore();
+    let (application, settings) = shop_ids(script);
+    script.apply(plain_shop(script, "1"));
+    script.expect_version(&settings, "1");
+    script.act(User::Admin, Operation::Pause(application, 400));
+    script.patch(&settings, json!({"data": {"version": EDITED}}));
+    script.expect_version(&settings, EDITED);
+    script.add([seconds(400)]);
+    script.expect_version(&settings, "1");
+}
+
+/// The publish version that only the target of a rollback has does not hide the next edit.
+fn lent_publish_version(script: &mut Script) {
+    let (application, settings) = shop_ids(script);
+    script.apply(annotated(plain_shop(script, "1"), PUBLISH_VERSION, "first"));
+    script.expect_version(&settings, "1");
+    script.apply(plain_shop(script, "2"));
+    script.expect_version(&settings, "2");
+    script.act(User::Admin, Operation::Rollback(application.clone()));
+    script.expect_version(&settings, "1");
+    script.patch(&application, json!({"spec": plain_shop(script, "3")["spec"]}));
+    script.expect_version(&settings, "3");
 }

@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::shop;
 use super::script::Script;
 use crate::generate::manifests::{claim, claim_of, config_map, namespace, object, pod, tenant_namespace, volume};
-use crate::id::{ANY, CLAIM, Id, PROMOTE, PROTECTED_BY, TENANT};
+use crate::id::{ANY, CLAIM, CORDONED, Id, PROMOTE, PROTECTED_BY, TENANT};
 use crate::scenario::{Operation, Promise, Step, User};
 use serde_json::{Value, json};
 
@@ -191,7 +191,7 @@ fn deprecated_rules(script: &mut Script) {
     script.apply_as_member(service(script, "externalIPs", json!(["192.0.2.1"])));
 }
 
-/// A cordon stops every write of an owner until it ends, and none of an administrator.
+/// A cordon stops every write of an owner until it ends, and none of an administrator. A label cordons one namespace.
 fn cordoned_tenant(script: &mut Script) {
     let settings = config_map(&script.path("settings"), json!({}));
     let id = Id::of(&settings);
@@ -205,7 +205,9 @@ fn cordoned_tenant(script: &mut Script) {
     }
     script.act(User::Admin, edit);
     script.apply(script.tenant(json!({})));
-    script.recover();
+    script
+        .patch(&Id::new("Namespace", &script.second_namespace()), json!({"metadata": {"labels": {CORDONED: "true"}}}));
+    script.denies(config_map(&script.second_path("settings"), json!({})), "cordoned");
     script.act(User::Member, Operation::Delete(id));
 }
 

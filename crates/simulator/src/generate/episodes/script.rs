@@ -69,20 +69,25 @@ impl Script {
         self.recover();
         let recoveries = (0..self.steps.len()).filter(|index| self.steps[*index] == Step::Wait(Wait::Recovery));
         let index = self.dice.pick(&Vec::from_iter(recoveries));
-        let restore = self.restoring();
+        let restore = self.restoring(Vec::new());
         self.steps.insert(index, restore);
     }
 
     /// Restores a backup into a new cluster.
     pub fn restore(&mut self) {
-        let restore = self.restoring();
+        self.restore_without(Vec::new());
+    }
+
+    /// Restores a backup with errors for some objects.
+    pub fn restore_without(&mut self, lacks: Vec<Id>) {
+        let restore = self.restoring(lacks);
         self.add([restore]);
         self.recover();
     }
 
-    fn restoring(&mut self) -> Step {
+    fn restoring(&mut self, lacks: Vec<Id>) -> Step {
         let shuffled = Order::Shuffled(self.dice.below(1000).into());
-        Step::Restore { order: self.dice.pick(&[Order::ParentsLast, shuffled, shuffled]), downtime: 0 }
+        Step::Restore { order: self.dice.pick(&[Order::ParentsLast, shuffled, shuffled]), downtime: 0, lacks }
     }
 
     pub fn finish(mut self) -> Vec<Step> {

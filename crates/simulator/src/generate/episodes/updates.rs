@@ -81,11 +81,14 @@ fn lasting_values(script: &mut Script) {
     for version in ["1", "2"] {
         let mut data = claim("data");
         data["spec"]["resources"]["requests"]["storage"] = format!("{version}Gi").into();
-        let main = component("main", vec![data, workload("Deployment", "web", &format!("web:{version}"))]);
+        let [web, other] = ["web", "other"].map(|name| workload("Deployment", name, &format!("web:{version}")));
+        let main = component("main", vec![data, web, other]);
         script.apply(shop(script, json!({"components": [versioned("settings", version), main]})));
         script.expect(&application, in_phase("running"));
     }
-    script.patch(&web, json!({"spec": {"replicas": 2}}));
+    let other = script.id("Deployment", "other");
+    [&web, &other].into_iter().for_each(|id| script.patch(id, json!({"spec": {"replicas": 2}})));
+    script.expect(&other, json!({"spec": {"replicas": 1}}));
     script.never(&web, json!({"spec": {"replicas": 1}}));
     script.act(User::Admin, Operation::Rollback(application));
     script.expect_version(&settings, "1");

@@ -6,7 +6,7 @@ use super::script::{Script, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{annotated, component, custom_kind, failing, job, object, workload};
 use crate::id::WAIT_FOR_HEALTH;
-use crate::scenario::{Choice, Operation, Point, Step, User};
+use crate::scenario::{Choice, Operation, Point, Promise, Step, User};
 use serde_json::{Value, json};
 
 pub const EPISODES: &[Episode] = &[
@@ -20,6 +20,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("grouped-steps", grouped_steps),
     Episode::new("workload-health", workload_health),
     Episode::new("restarted-job", restarted_job),
+    Episode::new("several-completions", several_completions),
 ];
 
 /// Returns a version in which each of some components waits for an approval of its own, while a timer runs.
@@ -215,4 +216,20 @@ fn restarted_job(script: &mut Script) {
     script.expect_existence(&id, false);
     script.act(User::Admin, Operation::Restart(script.id(APPLICATION, "shop")));
     script.expect(&id, json!({"status": {"succeeded": 1}}));
+}
+
+/// A dependent component waits for all completions of a Job.
+fn several_completions(script: &mut Script) {
+    script.exclude_restore();
+    let mut migration = annotated(job("migration", 20), WAIT_FOR_HEALTH, "true");
+    migration["spec"]["completions"] = 3.into();
+    let mut settings = versioned("settings", "1");
+    settings["dependsOn"] = json!(["migration"]);
+    let id = script.id("ConfigMap", "settings");
+    script.add([
+        applied(shop(script, json!({"components": [component("migration", vec![migration]), settings]}))),
+        seconds(50),
+    ]);
+    script.promise(Promise::Is(id.clone(), Value::Null));
+    script.expect_version(&id, "1");
 }

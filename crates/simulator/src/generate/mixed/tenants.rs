@@ -123,7 +123,7 @@ fn restore(stage: &mut Stage) -> Vec<Step> {
     }
     let shuffled = Order::Shuffled(stage.dice.below(1000).into());
     let order = stage.dice.pick(&[Order::ParentsLast, shuffled]);
-    vec![Step::Restore { order, downtime: stage.dice.pick(&[0, LONG_DOWNTIME]) }]
+    vec![Step::Restore { order, downtime: stage.dice.pick(&[0, LONG_DOWNTIME]), lacks: Vec::new() }]
 }
 
 fn tenant(name: &str) -> Value {
