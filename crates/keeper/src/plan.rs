@@ -252,7 +252,15 @@ pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, shar
         (Verdict::Withdraw, _) => (tracking::forget(live, parent), true),
         (_, Heirs::None) => (tracking::orphan(live, parent), false),
         // An heir that has recorded the object as its own would only put the provenance back.
-        _ => (tracking::disown(live, manager, has_created(live, target, sharing) && !sharing.rivals.created), false),
+        _ => {
+            let mut operations =
+                tracking::disown(live, manager, has_created(live, target, sharing) && !sharing.rivals.created);
+            // A protection that began under a false condition is not among the parent's applied fields.
+            let mut unprotection = tracking::reprotect(live, parent, false, sharing.family_protects);
+            unprotection.retain(|operation| !operations.contains(operation));
+            operations.extend(unprotection);
+            (operations, false)
+        }
     }
 }
 
