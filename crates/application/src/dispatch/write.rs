@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::cause::Origin;
 use super::{Error, described, drift, dropped, lasting, located, run_once};
+use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
@@ -196,8 +197,8 @@ impl Writer<'_> {
         retry_on_conflict(|earlier| async move {
             if earlier > 0 || !is_assumed && attempt != (Attempt::Real { is_new: true }) {
                 let live = cluster.get(id).await.map_err(|error| Error::request(id, error))?;
-                if live.is_none() && !dry_run && !self.fleet.is_attached(&entry.cluster).await.map_err(Error::from)? {
-                    return Err(Error::Cluster(format!("cluster {} is being detached", entry.cluster)).into());
+                if live.is_none() && !dry_run {
+                    Box::pin(self.confirm_wanted(entry)).await?;
                 }
                 return self.write_over(cluster, entry, live, desired, stage, dry_run).await;
             }
@@ -214,6 +215,25 @@ impl Writer<'_> {
             }
         })
         .await
+    }
+
+    /// Checks without the caches that no command is removing a missing object.
+    ///
+    /// `app delete --force` and `cluster detach` first mark the Application or the cluster, but the watch of the object can be
+    /// faster than theirs.
+    async fn confirm_wanted(&self, entry: &Entry) -> Result<(), Error> {
+        if self.fleet.is_preview() {
+            return Ok(());
+        }
+        let (namespace, name) = self.owner.split_once('/').unwrap_or_default();
+        let application = self.fleet.client_as("", None)?.api(&APPLICATIONS).find(namespace, name).await?;
+        if application.is_none_or(|application| is_deleted(&application)) {
+            return Err(Error::Cluster(format!("Application {} is being deleted", self.owner)));
+        }
+        match self.fleet.is_attached(&entry.cluster).await? {
+            true => Ok(()),
+            false => Err(Error::Cluster(format!("cluster {} is being detached", entry.cluster))),
+        }
     }
 
     /// Writes an object over the `live` one that was found.

@@ -226,8 +226,6 @@ impl Fleet {
     }
 
     /// Reads without the cache whether a cluster is still attached.
-    ///
-    /// `cluster detach` marks the Secret before it deletes objects, but their watch can be faster than that of the Secret.
     pub(crate) async fn is_attached(&self, name: &str) -> Result<bool, Error> {
         let name = self.name_now(name);
         if name.is_empty() {
