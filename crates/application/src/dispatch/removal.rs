@@ -26,6 +26,17 @@ use crate::policy::{Policies, Propagation};
 use crate::tracker::{Entry, Tracker, load};
 use runtime::internal::controller::is_race;
 
+/// How far the execution of a verdict has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// The object is as it was.
+    None,
+    /// Its deletion has begun, and can no longer be stopped.
+    Terminating,
+    /// It is no longer the Application's.
+    Done,
+}
+
 impl Writer<'_> {
     /// Returns the facts that need no request, for a requested deletion of an object in its live or recorded state.
     pub(crate) fn known_facts(&self, entry: &Entry, object: &Value, rules: &Rules) -> Facts {
@@ -83,7 +94,7 @@ impl Writer<'_> {
     pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
         let guard = Guard::default();
         let facts = self.facts(entry, live, &guard.rules).await?;
-        Ok(self.execute(entry, live, facts, removal::decide(&facts, &guard)).await?)
+        Ok(self.execute(entry, live, facts, removal::decide(&facts, &guard)).await? == Progress::Done)
     }
 
     /// Returns the permission to delete an object in order to create it again.
@@ -184,20 +195,20 @@ impl Writer<'_> {
         Ok((guard, trackers, cause))
     }
 
-    /// Executes a verdict. Returns whether the object is no longer the Application's.
+    /// Executes a verdict.
     pub(crate) async fn execute(
         &self,
         entry: &Entry,
         live: &Value,
         Facts { content, standing, .. }: Facts,
         verdict: Verdict,
-    ) -> Result<bool, Error> {
+    ) -> Result<Progress, Error> {
         // The object may have been found in another version than the recorded one.
         let kind = Identity::of(live).map_or_else(|| entry.identity.kind.clone(), |found| found.kind);
         let id = &Identity { kind, ..entry.identity.clone() };
         let clearance = match verdict {
-            Verdict::Leave => return Ok(true),
-            Verdict::Hold(_) | Verdict::Wait(Obstacle::Heir | Obstacle::Unknown) => return Ok(false),
+            Verdict::Leave => return Ok(Progress::Done),
+            Verdict::Hold(_) | Verdict::Wait(Obstacle::Heir | Obstacle::Unknown) => return Ok(Progress::None),
             Verdict::Wait(cordon @ Obstacle::Cordon) => {
                 return Err(Error::request(id, Status::new(403, "Forbidden", cordon.message(id)).into()));
             }
@@ -221,18 +232,20 @@ impl Writer<'_> {
                 if standing == Standing::Foreign {
                     self.fleet.journal.note_foreign(self.owner, located(entry));
                 }
-                cluster.patch(id, &Patch::Merge(patch), &patching(false)).await.map(|_| true)
+                cluster.patch(id, &Patch::Merge(patch), &patching(false)).await.map(|_| Progress::Done)
             }
-            Some(_) if is_deleted(live) => return Ok(false),
+            Some(_) if is_deleted(live) => return Ok(Progress::Terminating),
             Some(clearance) => {
                 let deleted = removal::delete(&*cluster, id, live.uid(), clearance, self.deletion(live));
-                deleted.await.map(|deleted| deleted == Deleted::Gone)
+                deleted
+                    .await
+                    .map(|deleted| if deleted == Deleted::Gone { Progress::Done } else { Progress::Terminating })
             }
         };
         match outcome {
-            Err(error) if error.is_not_found() => Ok(true),
+            Err(error) if error.is_not_found() => Ok(Progress::Done),
             // The object has changed since it was read, so the next reconciliation decides again.
-            Err(error) if is_race(&error) => Ok(false),
+            Err(error) if is_race(&error) => Ok(Progress::None),
             outcome => outcome.map_err(|error| Error::request(id, error)),
         }
     }

@@ -7,7 +7,7 @@ use client::Api;
 use compact_str::CompactString;
 use futures_util::FutureExt;
 use keeper::internal::prune::{Guard, Reason};
-use keeper::internal::removal::{Cause, Obstacle, Verdict};
+use keeper::internal::removal::{Cause, Obstacle, Role, Verdict};
 use object::{Value, map};
 use runtime::status::is_deleted;
 
@@ -17,6 +17,7 @@ use super::{GcDecision, Occasion};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::dispatch::record::{Slot, update};
+use crate::dispatch::removal::Progress;
 use crate::dispatch::{Dispatcher, Error, joined, located, side_by_side};
 use crate::tracker::held::Hold;
 use crate::tracker::{Entry, Owner, ResourceKey, Tracker};
@@ -185,27 +186,21 @@ impl Dispatcher<'_> {
             .filter(|(item, verdict)| garbage.is_due(item, *verdict))
             .map(|(item, _)| item.entry.key())
             .collect();
-        let removals =
-            items.iter().filter(|(item, _)| due.contains(&item.entry.key())).filter_map(|(item, verdict)| {
-                let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };
-                let live = match rest.linked.get(&entry.key()) {
-                    Some([before, after]) if before.resource_version() == live.resource_version() => after,
-                    _ => live,
-                };
-                let (writer, facts, verdict) = (self.writer, item.facts, *verdict);
-                Some((
-                    entry.cluster.clone(),
-                    async move { (entry, writer.execute(entry, live, facts, verdict).await) }.boxed(),
-                ))
-            });
-        let outcomes = side_by_side(removals.collect()).await;
-        for (entry, outcome) in outcomes {
-            match outcome {
-                Ok(true) => _ = gone.insert(entry.key()),
-                Ok(false) => {}
-                Err(error) => rest.note_failure(self.writer.fleet.trouble(&entry.cluster), error.into()),
-            }
-        }
+        // A user can still mark data until its deletion has begun, and its Secrets are needed then.
+        let (secrets, others): (Vec<_>, Vec<_>) = items
+            .iter()
+            .filter(|(item, _)| due.contains(&item.entry.key()))
+            .partition(|(item, verdict)| item.part.role == Role::Secret && verdict.is_deletion());
+        let mut progress = self.execute_all(&others, rest).await;
+        let is_undeleted = |(item, verdict): &&(&Item, Verdict)| {
+            verdict.is_deletion() && item.is_data() && item.is_candidate() && !progress.contains_key(&item.entry.key())
+        };
+        let undeleted = others.iter().filter(is_undeleted).filter(|(item, _)| item.part.role == Role::Other);
+        rest.with_data.extend(undeleted.flat_map(|(item, _)| item.part.units.iter().cloned()));
+        let is_free = |(item, _): &(&Item, Verdict)| !item.part.units.iter().any(|unit| rest.with_data.contains(unit));
+        let free = Vec::from_iter(secrets.into_iter().filter(is_free));
+        progress.extend(self.execute_all(&free, rest).await);
+        gone.extend(progress.into_iter().filter_map(|(key, progress)| (progress == Progress::Done).then_some(key)));
         left.retain(|entry| !gone.contains(&entry.key()));
         // The message names an object that is being deleted, not one that waits for it.
         left.sort_by_key(|entry| (!due.contains(&entry.key()), entry.key()));
@@ -214,6 +209,28 @@ impl Dispatcher<'_> {
             rest.reachable += usize::from(self.writer.fleet.trouble(&entry.cluster).is_none());
         }
         gone
+    }
+
+    /// Executes verdicts side by side, and returns those that have made progress.
+    async fn execute_all(&self, items: &[(&Item, Verdict)], rest: &mut Rest) -> HashMap<ResourceKey, Progress> {
+        let removals = items.iter().filter_map(|&(item, verdict)| {
+            let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };
+            let live = match rest.linked.get(&entry.key()) {
+                Some([before, after]) if before.resource_version() == live.resource_version() => after,
+                _ => live,
+            };
+            let removal = async move { (entry, self.writer.execute(entry, live, item.facts, verdict).await) };
+            Some((entry.cluster.clone(), removal.boxed()))
+        });
+        let (outcomes, mut all) = (side_by_side(removals.collect()).await, HashMap::new());
+        for (entry, outcome) in outcomes {
+            match outcome {
+                Ok(Progress::None) => {}
+                Ok(progress) => _ = all.insert(entry.key(), progress),
+                Err(error) => rest.note_failure(self.writer.fleet.trouble(&entry.cluster), error.into()),
+            }
+        }
+        all
     }
 
     /// Archives a tracker whose objects are gone, or removes its finalizer.
@@ -288,6 +305,8 @@ struct Rest {
     errors: Vec<String>,
     /// The Secrets before and after their links were stored. That write does not outdate their verdicts.
     linked: HashMap<ResourceKey, [Value; 2]>,
+    /// The components and releases with data whose deletion has not begun.
+    with_data: HashSet<String>,
 }
 
 impl Rest {

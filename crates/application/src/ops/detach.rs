@@ -3,6 +3,7 @@
 use super::{forecast, resources};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
+use crate::dispatch::removal::Progress;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
 use crate::gc::garbage::{Found, Garbage};
@@ -231,7 +232,8 @@ impl Owner<'_> {
             let result = match &item.found {
                 Found::Gone => Ok(true),
                 Found::Present(live) => {
-                    self.writer(fleet).execute(&item.entry, live, item.facts, verdict).await.map_err(String::from)
+                    let progress = self.writer(fleet).execute(&item.entry, live, item.facts, verdict).await;
+                    progress.map(|it| it == Progress::Done).map_err(String::from)
                 }
                 Found::Unreachable(why) | Found::Failed(why) => Err(why.clone()),
             };
