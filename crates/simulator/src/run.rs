@@ -70,6 +70,7 @@ async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Re
     session.wait(Wait::Recovery).await?;
     note_missed_faults(scenario, report);
     session.approve_workflows().await?;
+    session.resync_marked_holds().await?;
     session.probe().await?;
     if is_finished() {
         return Ok(());

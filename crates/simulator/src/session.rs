@@ -1,6 +1,6 @@
 //! Executes steps on one cluster, and shows every commit to the invariants.
 
-use crate::id::{CLAIM, Id, is_terminating, uid};
+use crate::id::{CLAIM, Id, KEEP, annotation, held, is_terminating, uid};
 use crate::oracle::convergence::{History, View, view};
 use crate::oracle::{Episode, Oracles, Ticket};
 use crate::outcome::Report;
@@ -13,7 +13,7 @@ use crate::{Error, backup, waiting};
 use apiserver::internal::Tracer;
 use client::Client;
 use futures_util::future::join_all;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -253,6 +253,10 @@ impl Session {
                 self.report.count(format!("rejected {} {}", variant(operation), id.kind));
                 let rejection = format!("{} {id} was rejected: {error}", variant(operation));
                 self.episode.iter_mut().for_each(|episode| episode.note_rejection(&rejection));
+                // The rest of the episode would have shown the manager the changes that no watch reports.
+                if self.episode.is_some() {
+                    self.world.restart();
+                }
                 self.report.note_ineffective(rejection);
                 return None;
             }
@@ -364,6 +368,19 @@ impl Session {
                 self.perform(User::Admin, &Operation::Approve(id, Choice::First)).await?;
             }
             self.settle(PATIENCE).await?;
+        }
+        Ok(())
+    }
+
+    /// Stands in for the resync of each Application that holds a marked object, which no watch reports.
+    pub async fn resync_marked_holds(&mut self) -> Result<(), Error> {
+        let state = self.state();
+        let is_marked = |held: &str| state.all().any(|(_, it)| uid(it) == held && annotation(it, KEEP) == "true");
+        let holders = state.of_kind("Application").filter(|(_, it)| held(it).any(|hold| is_marked(hold.uid)));
+        for id in Vec::from_iter(holders.map(|(id, _)| id.clone())) {
+            let note = json!({"metadata": {"annotations": {"simulator.test/resync": "true"}}});
+            self.perform(User::Admin, &Operation::Tamper(id, note)).await?;
+            self.wait(Wait::Recovery).await?;
         }
         Ok(())
     }

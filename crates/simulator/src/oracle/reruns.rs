@@ -1,7 +1,7 @@
-//! A workflow that has ended runs again only after an edit or a restart, or because a cluster has joined.
+//! A workflow that has ended runs again only after an edit or a restart, or for a new cluster or changed values.
 
 use super::{Facts, Invariant};
-use crate::id::{items, text};
+use crate::id::{condition, items, text};
 use crate::state::Commit;
 use serde_json::Value;
 
@@ -13,7 +13,8 @@ impl Invariant for Reruns {
         let status = &before["status"];
         let is_settled = status["workflow"]["finished"] == true
             && status["observedGeneration"] == before["metadata"]["generation"]
-            && status["workflowRestartScheduledAt"].is_null();
+            && status["workflowRestartScheduledAt"].is_null()
+            && condition(before, "ValuesChanged").is_empty();
         if id.kind != "Application" || !is_settled || selects_clusters(before) {
             return;
         }
