@@ -352,9 +352,9 @@ mod tests {
         let rest = |left: &[&str], reachable, unreachable: &[&str], errors: &[&str]| Rest {
             left: left.iter().map(|text| (*text).to_owned()).collect(),
             reachable,
-            handover: None,
             unreachable: unreachable.iter().map(|text| (*text).to_owned()).collect(),
             errors: errors.iter().map(|text| (*text).to_owned()).collect(),
+            ..Rest::default()
         };
         assert_eq!(rest(&[], 0, &[], &[]).into_result().unwrap(), None);
         assert_eq!(rest(&["a"], 1, &["eu is down"], &["no"]).into_result().unwrap_err().to_string(), "no");

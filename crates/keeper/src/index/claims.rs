@@ -29,6 +29,8 @@ impl Index {
         match claims.iter_mut().find(|old| old.parent == claim.parent && old.manager == claim.manager) {
             Some(old) => {
                 (claim.content, claim.disturbed) = (old.content, old.disturbed);
+                // A release may have found a creation that the item lacks. An heir in the same parent is applied before the next one.
+                claim.created |= old.created && old.leaving.is_some() && claim.leaving.is_some() && !claim.orphans;
                 claim.leaving = claim.leaving.map(|since| old.leaving.unwrap_or(since));
                 let ends_protection = old.protects.is_some() && claim.protects.is_none();
                 let Claim { manager, .. } = std::mem::replace(old, claim);
