@@ -154,6 +154,8 @@ fn shared_pods(script: &mut Script) {
     script.expect(&Id::of(&finishing), json!({"status": {"phase": "Succeeded"}}));
     let mut web = script.placed(workload("Deployment", "web", "web:1"));
     web["spec"]["replicas"] = 3.into();
+    // The default would pass after the cluster counts as recovered.
+    web["spec"]["progressDeadlineSeconds"] = 45.into();
     script.never(&Id::of(&web), json!({"status": {"replicas": 3}}));
     script.apply_as_member(web.clone());
     script.expect(&Id::of(&web), json!({"status": {"readyReplicas": 2}}));
