@@ -89,6 +89,10 @@ fn content(mut file: File) -> io::Result<Vec<u8>> {
 
 /// Returns the error as one line, without the warnings before it and Helm's advice after it.
 fn message(stderr: &str) -> String {
+    // kubectl can log its error, after a time and a process ID that differ in each run.
+    let quoted = stderr.split_once("\"command failed\" err=").map(|(_, quoted)| quoted.trim());
+    let logged = quoted.and_then(|quoted| object::json::parse(quoted.as_bytes()).ok());
+    let stderr = logged.as_ref().and_then(object::Value::as_str).or(quoted).unwrap_or(stderr);
     let start = ["\nError: ", "\nerror: "].iter().find_map(|marker| stderr.find(marker)).unwrap_or(0);
     let error = stderr[start..].trim().trim_start_matches("Error: ").trim_start_matches("error: ");
     let error = error.split("Use --debug flag").next().unwrap_or_default();
@@ -101,6 +105,12 @@ mod tests {
 
     fn shell(script: &str, timeout: Duration) -> Result<Vec<u8>, RunError> {
         run(Command::new("sh").args(["-c", script]), timeout)
+    }
+
+    #[test]
+    fn a_logged_error_loses_its_time() {
+        let logged = r#"E0104 10:31:40.452726 3484 run.go:72] "command failed" err="unknown field \"a\"\n""#;
+        assert_eq!(message(logged), r#"unknown field "a""#);
     }
 
     #[test]
