@@ -193,7 +193,9 @@ impl Dispatcher<'_> {
             .partition(|(item, verdict)| item.part.role == Role::Secret && verdict.is_deletion());
         let mut progress = self.execute_all(&others, rest).await;
         let is_undeleted = |(item, verdict): &&(&Item, Verdict)| {
-            verdict.is_deletion() && item.is_data() && item.is_candidate() && !progress.contains_key(&item.entry.key())
+            let is_doomed = verdict.is_deletion() && item.is_data() && item.is_candidate();
+            // A custom resource that could not be read may own data.
+            is_doomed && !progress.contains_key(&item.entry.key()) || matches!(item.found, Found::Failed(_))
         };
         let undeleted = others.iter().filter(is_undeleted).filter(|(item, _)| item.part.role == Role::Other);
         rest.with_data.extend(undeleted.flat_map(|(item, _)| item.part.units.iter().cloned()));
