@@ -19,7 +19,7 @@ use crate::needs::Linkable;
 use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
-use crate::prune::{Guard, NAMESPACE, governs_access, is_generated};
+use crate::prune::{Guard, NAMESPACE, Reason, governs_access, is_generated};
 use crate::removal::links::mounted;
 use crate::removal::{
     Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
@@ -70,7 +70,10 @@ impl Work<'_> {
     /// Returns whether releasing `items` would exceed a limit of the guard. `inventory` is the number of items before the run.
     pub async fn exceeds_limit(&self, prune: Prune<'_>, items: &[Item], inventory: usize) -> bool {
         let new = || items.iter().filter(|item| !prune.holds.contains_key(&item.identity.object()));
-        if prune.cause == Cause::Requested || !prune.guard.is_exceeded(new().count(), inventory) {
+        // An item whose release has failed may belong to the prune that is held.
+        let is_resumed = new().any(|item| item.state.ready == Some(false));
+        let held = prune.holds.values().filter(|hold| is_resumed && hold.reason == Reason::LimitExceeded).count();
+        if prune.cause == Cause::Requested || !prune.guard.is_exceeded(held + new().count(), inventory) {
             return false;
         }
         // An heir may give up, and a request that has failed may succeed later.
@@ -85,7 +88,7 @@ impl Work<'_> {
                 observed => observed.is_err(),
             }
         };
-        let (mut count, items) = (0, Vec::from_iter(new().map(|item| (item.tenant.clone(), item.clone()))));
+        let (mut count, items) = (held, Vec::from_iter(new().map(|item| (item.tenant.clone(), item.clone()))));
         in_turns(items, self.keeper.shared.options.width.max(1), may_delete, |it| count += usize::from(it)).await;
         prune.guard.is_exceeded(count, inventory)
     }
