@@ -119,7 +119,7 @@ impl Oracles {
             Box::<rollouts::Rollouts>::default(),
             Box::new(leftovers::Leftovers),
             Box::new(guards::Guards),
-            Box::new(withdrawals::Withdrawals),
+            Box::<withdrawals::Withdrawals>::default(),
             Box::new(tenants::Tenants),
             Box::new(pools::Pools),
             Box::new(revocations::Revocations),
