@@ -61,8 +61,8 @@ pub(super) fn join(items: &mut [Item], remainder: &Remainder, semantics: Semanti
         volumes.retain(|volume| {
             let key = key_of(volume, &secret.entry);
             units.extend(by_key.get(&key).into_iter().flat_map(|item| item.part.units.iter().cloned()));
-            // An earlier sweep of a deleted Application may have orphaned the volume, and failed to orphan the Secret.
-            let has_left = |item: &&Item| matches!((&item.found, item.cause), (Found::Gone, Cause::Requested));
+            // A tracker can still list a volume that an earlier sweep has orphaned.
+            let has_left = |item: &&Item| matches!(item.found, Found::Gone);
             by_key.get(&key).is_none_or(has_left) && !remainder.deploys(&key)
         });
         joined.push((position, units, volumes));
