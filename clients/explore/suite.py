@@ -47,6 +47,13 @@ def inject(work: Path, code: int, bugs: str, fault: dict[str, Any], *arguments: 
     return explore(work, code, f"--replay={work}/replay", *arguments).stdout
 
 
+def undisturbed(work: Path, code: int, bugs: str, *steps: str, **checks: Any) -> subprocess.CompletedProcess[str]:
+    """Runs settings.py without a fault."""
+    scenario = {"operator": f"./settings.py {bugs}", "steps": steps}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": checks}))
+    return explore(work, code, f"--replay={work}/replay")
+
+
 def test_a_finding_is_grouped_and_saved_and_passes_after_the_fix(work: Path) -> None:
     (work / "1.yaml").write_text("an earlier finding")
     report = json.loads(explore(work, 1, "--operator=./databases.py generated-name", "small.yaml", "-ojson").stdout)
@@ -155,12 +162,12 @@ def test_unfinished_work_of_an_unready_resource_is_a_finding_only_on_request(wor
     [doubt] = json.loads(inject(work, 2, "execs once", fault, "--pending-pods", "-ojson"))["doubts"]
     expect(doubt["message"], "may only be waiting", "ConfigMap default/db is missing")
     expect(inject(work, 1, "execs once", fault, "--pending-pods", "--accept=never-ready"), "ConfigMap default/db is missing")
-    result = explore(work, 2, "--operator=./settings.py execs leaks", "--pending-pods", "--edits=1", "--time=40s", "small.yaml")
+    result = explore(work, 2, "--operator=./settings.py execs leaks", "--pending-pods", "--edits=1", "small.yaml")
     expect(result.stderr, "may only be waiting", "db-peers is left behind")
 
 
 def test_another_state_is_a_warning_without_the_oracle_although_a_new_cluster_stays_unready(work: Path) -> None:
-    result = explore(work, 2, "--operator=./settings.py execs leaks", "--time=1ms", "small.yaml", "large.yaml", "small.yaml")
+    result = undisturbed(work, 2, "execs leaks", "small.yaml", "large.yaml", "small.yaml")
     expect(result.stderr, "the same manifests lead to another state", "db-peers is left behind")
 
 
@@ -196,8 +203,8 @@ def test_an_error_is_reported_in_every_format(work: Path) -> None:
 
 
 def test_a_replay_has_no_result_if_the_work_is_gone(work: Path) -> None:
-    expect(explore(work, 2, f"--replay={FIXTURE}", "--operator=./settings.py", "--time=1ms").stderr, "no longer writes secrets")
-    result = explore(work, 2, f"--replay={SECOND_FIXTURE}", "--operator=./databases.py", "--time=1ms")
+    expect(explore(work, 2, f"--replay={FIXTURE}", "--operator=./settings.py").stderr, "no longer writes secrets")
+    result = explore(work, 2, f"--replay={SECOND_FIXTURE}", "--operator=./databases.py")
     expect(result.stderr, "0 objects of kind ConfigMap")
 
 
@@ -226,9 +233,7 @@ def test_a_deleted_child_must_return(work: Path) -> None:
 
 
 def check_history(work: Path, code: int, bugs: str, *steps: str) -> str:
-    scenario = {"operator": f"./settings.py {bugs}", "steps": steps}
-    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
-    return explore(work, code, f"--replay={work}/replay").stdout
+    return undisturbed(work, code, bugs, *steps, oracles=["history"]).stdout
 
 
 def test_no_oracle_excuses_a_loss_of_data(work: Path) -> None:
@@ -321,7 +326,7 @@ def test_a_project_gets_its_samples_role_files_and_webhook(work: Path) -> None:
 
 def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
     samples = {"a.yaml": (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: many"), "b.yaml": "kind: Settings"}
-    result = explore_project(work, 2, samples, f"--operator='{HERE}/settings.py'", "--time=1ms", "-ojson")
+    result = explore_project(work, 2, samples, f"--operator='{HERE}/settings.py'", "--oracle=restart", "--edits=0", "-ojson")
     report = json.loads(result.stdout)
     [first, second] = [doubt["message"] for doubt in report["doubts"] if doubt["limit"] == "rejected"]
     expect(first + second, "config/samples/a.yaml", "config/samples/b.yaml")
@@ -333,7 +338,7 @@ def test_each_further_sample_of_a_kind_gets_its_own_sequence(work: Path) -> None
     replicas = {"a": "1", "b": "1", "e": "many", "f": "2"}
     samples = {f"{name}.yaml": small.replace("name: db", f"name: {name}").replace("replicas: 1", f"replicas: {count}") for name, count in replicas.items()}
     invariant = "--invariant=ConfigMap: object.metadata.name != 'f'"
-    arguments = [f"--operator='{HERE}/settings.py'", "--oracle=history", "--edits=0", "--time=40s", invariant, "-ojson"]
+    arguments = [f"--operator='{HERE}/settings.py'", "--oracle=history", "--edits=0", invariant, "-ojson"]
     report = json.loads(explore_project(work, 1, samples, *arguments).stdout)
     [finding] = report["findings"]
     steps = [line.split("/")[-1] for line in finding["history"] if line.startswith("step")]
@@ -431,8 +436,7 @@ def test_the_default_kubeconfig_leads_to_the_cluster_of_the_run(work: Path) -> N
 
 
 def test_a_return_to_an_unusable_sample_may_keep_its_children(work: Path) -> None:
-    arguments = ["--operator=./settings.py one-replica", "--oracle=history", "--time=1ms", "large.yaml", "small.yaml", "large.yaml"]
-    expect(explore(work, 2, *arguments).stdout, "unlike in a new cluster: ConfigMap default/db-0 is left behind")
+    expect(check_history(work, 0, "one-replica", "large.yaml", "small.yaml", "large.yaml"), "unlike in a new cluster: ConfigMap default/db-0 is left behind")
 
 
 def test_a_missing_crd_explains_a_stuck_deletion_unless_it_is_optional(work: Path) -> None:
@@ -460,12 +464,12 @@ def test_a_reconciliation_that_fails_without_a_crd_is_no_result(work: Path) -> N
     expect(doubt["message"], "a reconciliation failed, and the operator failed to find Backup in example.org/v1")
 
 
-def test_the_history_of_a_long_sequence_ends_with_the_time(work: Path) -> None:
-    (work / "huge.yaml").write_text((HERE / "large.yaml").read_text().replace("replicas: 2", "replicas: 3"))
-    # The fifth step needs no further run, unlike the sixth.
-    steps = ["small.yaml", "large.yaml", "small.yaml", "large.yaml", "small.yaml", f"{work}/huge.yaml"]
-    result = explore(work, 2, "--operator=./settings.py", "--oracle=history", "--time=1ms", *steps)
-    expect(result.stderr, f"the history from `{' '.join(steps)}` on was not checked")
+def test_the_time_limit_ends_an_undisturbed_run_without_a_result(work: Path) -> None:
+    # No other limit ends these runs within a day.
+    for flags in [[], ["--oracle=history", "--accept=incomplete"]]:
+        result = explore(work, 2, "--operator=./settings.py", "--settle=24h", "--time=2s", "-ojson", *flags, "small.yaml")
+        [doubt] = json.loads(result.stdout)["doubts"]
+        expect(doubt["message"], "the undisturbed runs did not finish; raise --time")
 
 
 def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
@@ -481,7 +485,7 @@ def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
 
 
 def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:
-    report = json.loads(explore(work, 2, "--operator=./settings.py external", "--oracle=restart", "small.yaml", "--time=1ms", "-ojson").stdout)
+    report = json.loads(explore(work, 2, "--operator=./settings.py external", "--oracle=restart", "small.yaml", "-ojson").stdout)
     [doubt] = [doubt for doubt in report["doubts"] if doubt["limit"] == "missing-work"]
     expect(doubt["message"], "changed only the custom resources")
 

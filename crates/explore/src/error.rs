@@ -40,7 +40,16 @@ pub enum Error {
 )]
 pub(crate) struct LostElection;
 
+/// The deadline of the exploration has ended a run.
+#[derive(Debug, thiserror::Error)]
+#[error("--time is over")]
+pub(crate) struct OutOfTime;
+
 impl Error {
+    pub(crate) fn is_out_of_time(&self) -> bool {
+        matches!(self, Error::Rig(cause) if cause.is::<OutOfTime>())
+    }
+
     pub(crate) fn is_lost_election(&self) -> bool {
         matches!(self, Error::Rig(cause) if cause.is::<LostElection>())
     }

@@ -4,7 +4,7 @@
 //! so a loaded machine makes a run slower without changing its result.
 
 use crate::checks::Strictness;
-use crate::error::LostElection;
+use crate::error::{LostElection, OutOfTime};
 use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
@@ -16,13 +16,14 @@ use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
 use crate::{Checks, Error, Timing, inputs};
 use confidential::Redactor;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 const TICK: Duration = Duration::from_millis(40);
@@ -53,6 +54,8 @@ pub(crate) struct Runner<'a> {
     pub products: rig::Products,
     pub invariants: Arc<[Invariant]>,
     pub is_interrupted: &'a AtomicBool,
+    /// The time at which every run ends, if there is one.
+    pub deadline: Mutex<Option<Instant>>,
     pub runs: AtomicUsize,
 }
 
@@ -117,6 +120,17 @@ impl Runner<'_> {
         self.record(actions, Some(guide), None, self.scenario.timing.patience)
     }
 
+    /// Fails if the exploration has to end.
+    fn check_end(&self) -> Result<(), Error> {
+        if self.is_interrupted.load(Ordering::Relaxed) {
+            Err(Error::Interrupted)
+        } else if self.deadline.lock().is_some_and(|deadline| Instant::now() >= deadline) {
+            Err(Error::Rig(OutOfTime.into()))
+        } else {
+            Ok(())
+        }
+    }
+
     /// Runs the steps until the operator stays the leader. On a loaded machine, the server can answer too late for that.
     fn record(
         &self,
@@ -138,6 +152,7 @@ impl Runner<'_> {
         trial: Option<Trial<'_>>,
         last_hold: Duration,
     ) -> Result<Recording, Error> {
+        self.check_end()?;
         let directory = tempfile::tempdir_in(&self.environment.directory)?;
         let number = self.runs.fetch_add(1, Ordering::Relaxed);
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
@@ -567,9 +582,7 @@ impl Run<'_> {
     }
 
     async fn tick(&mut self) -> Result<(), Stop> {
-        if self.runner.is_interrupted.load(Ordering::Relaxed) {
-            return Err(Error::Interrupted.into());
-        }
+        self.runner.check_end()?;
         self.check_user()?;
         let has_stepped = self.user.advance(&self.cluster)?;
         self.runner.products.finish_deletions(&self.cluster).await;

@@ -52,7 +52,7 @@ pub enum Limit {
     NeverReady,
     /// The undisturbed runs disagree on which objects exist, or only one of them fails.
     Unstable,
-    /// Irreversible harm has occurred once, and did not repeat.
+    /// Irreversible harm has occurred once and did not repeat, or no time was left to repeat a divergence.
     Unrepeated,
     /// Most of the work was not done in time, or was inconclusive.
     Incomplete,

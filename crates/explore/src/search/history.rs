@@ -17,15 +17,13 @@ use std::time::Duration;
 
 /// The number of new clusters for a first comparison. Two are needed to recognize random values.
 pub(super) const SAMPLES: usize = 2;
-/// The number of steps whose history is checked even after `--time`. The cost of a check grows with its steps.
-const EARLY_STEPS: usize = 4;
 
 /// Compares runs with new clusters that get only the last manifests.
 pub(super) struct History<'a> {
     pub search: &'a Search<'a>,
     /// The reference of the user's own steps.
     pub given: &'a Reference,
-    /// The time since the start of the search after which no long history is checked, no edit is tried, and no finding is shrunk.
+    /// The time since the start of the search after which no new cluster starts, no edit is tried, and no finding is shrunk.
     pub deadline: Duration,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
@@ -103,7 +101,7 @@ impl<'a> History<'a> {
             prefixes.retain(|actions| keys.insert(inputs::key(&inputs::fresh(actions))));
             search.in_parallel(&prefixes, |actions| {
                 // Each run takes long, so the time is checked before each one.
-                let mut counts = (1..=SAMPLES).take_while(|_| actions.len() <= EARLY_STEPS || !self.is_late());
+                let mut counts = (1..=SAMPLES).take_while(|_| !self.is_late());
                 counts.try_for_each(|samples| self.sample(actions, samples).map(drop))
             })?;
         }
@@ -273,17 +271,20 @@ impl<'a> History<'a> {
         if self.add_to_finding(actions, symptom) {
             return Ok(true);
         }
-        let Some(mut run) = self.repeat(actions, symptom)? else {
-            search.unrepeated(symptom, &format!("after `{}`", Sequence::describe(actions)));
+        let circumstance = format!("after `{}`", Sequence::describe(actions));
+        let Some(mut run) = search.confirming(symptom, &circumstance, self.repeat(actions, symptom))? else {
+            search.unrepeated(symptom, &circumstance);
             return Ok(false);
         };
         let (mut actions, mut index) = (actions.to_vec(), 0);
         let is_replay = matches!(search.options.scope, Scope::Replay(_));
         while index < actions.len() && actions.len() > 1 && !is_replay && !self.is_late() {
             let shorter = [&actions[..index], &actions[index + 1..]].concat();
-            match self.repeat(&shorter, symptom)? {
-                Some(shown) => (actions, run) = (shorter, shown),
-                None => index += 1,
+            match self.repeat(&shorter, symptom) {
+                Ok(Some(shown)) => (actions, run) = (shorter, shown),
+                Ok(None) => index += 1,
+                Err(error) if error.is_out_of_time() => break,
+                Err(error) => return Err(error),
             }
         }
         if !self.add_to_finding(&actions, symptom) {

@@ -4,6 +4,7 @@ mod edits;
 mod history;
 mod limits;
 
+use crate::checks::Strictness;
 use crate::evidence::never_ready;
 use crate::inputs;
 use crate::invariant::Invariant;
@@ -39,7 +40,7 @@ const STACK: usize = 16 << 20;
 pub struct Options<'a> {
     /// The perturbations to run.
     pub scope: Scope<'a>,
-    /// The time after which no further perturbation starts.
+    /// The time after which the exploration ends. Without further checks, the perturbations in progress still finish.
     pub time: Duration,
     /// The number of parallel runs.
     pub jobs: usize,
@@ -73,6 +74,7 @@ pub fn investigate(
     checks: &Checks,
     options: &Options<'_>,
 ) -> Result<Outcome, Error> {
+    let started = Instant::now();
     let invariants = checks.invariants.iter().map(|text| Invariant::compile(text)).collect::<Result<_, _>>()?;
     if checks.project {
         project::check()?;
@@ -137,6 +139,7 @@ pub fn investigate(
         products,
         invariants,
         is_interrupted: options.is_interrupted,
+        deadline: Mutex::new(started.checked_add(options.time)),
         runs: AtomicUsize::new(0),
     };
     let jobs = AtomicUsize::new(options.jobs);
@@ -149,7 +152,7 @@ pub fn investigate(
         options,
         further_samples,
         jobs,
-        started: Instant::now(),
+        started,
         extras: Mutex::default(),
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
@@ -181,12 +184,24 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn run(self, given: Sequence) -> Result<Outcome, Error> {
-        let mut references = Vec::from_iter(self.reference(given, None)?);
-        let result = if references.is_empty() { Ok(()) } else { self.extend_and_perturb(&mut references) };
+        let mut references = Vec::new();
+        let result = match self.reference(given, None) {
+            Ok(Some(reference)) => {
+                references.push(reference);
+                self.extend_and_perturb(&mut references)
+            }
+            Ok(None) => Ok(()),
+            Err(error) if error.is_out_of_time() => Err(error),
+            Err(error) => return Err(error),
+        };
         let is_interrupted = result.is_err();
         match result {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
+            Err(error) if error.is_out_of_time() => {
+                let message = "no perturbation was tested, because the undisturbed runs did not finish; raise --time";
+                self.doubt(None, message.to_owned());
+            }
             Err(error) if error.is_lost_election() => self.doubt(None, error.to_string()),
             Err(error) => return Err(error),
         }
@@ -282,11 +297,6 @@ impl Search<'_> {
     /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
     fn reference(&self, mut sequence: Sequence, given: Option<&Reference>) -> Result<Option<Reference>, Error> {
         let is_given = sequence.first_new == 0;
-        if !is_given && self.is_late() {
-            let message = format!("the derived steps `{sequence}` were not run, because --time was over");
-            self.doubt(Some(Limit::Incomplete), message);
-            return Ok(None);
-        }
         let (runs, mut failures): (Vec<_>, Vec<_>) =
             self.record(&sequence, given)?.into_iter().partition(|run| run.symptoms.is_empty());
         let Some(run) = failures.pop() else {
@@ -379,6 +389,10 @@ impl Search<'_> {
     }
 
     fn perturb_all(&self, references: &[Reference]) -> Result<(), Error> {
+        if self.runner.rules.strictness == Strictness::Lenient {
+            // Version 0.4.0 finishes each perturbation that starts in time, and a command line must keep its findings.
+            *self.runner.deadline.lock() = None;
+        }
         let mut planned = Vec::new();
         for reference in references {
             let new = plan(&reference.runs.read(), self.checks).into_iter().filter(|(_, it)| reference.includes(it));
@@ -428,11 +442,12 @@ impl Search<'_> {
         self.outcome.lock().report.planned += planned.len();
         let results = self.in_parallel(planned, |(reference, perturbation)| {
             let is_extra = reference.sequence.is_extra(perturbation.last_step());
-            if self.is_late() {
+            let result = (!self.is_late()).then(|| self.perturb(reference, perturbation));
+            let Some(result) = result.filter(|result| !result.as_ref().is_err_and(Error::is_out_of_time)) else {
                 self.extras.lock().not_run += usize::from(is_extra);
                 return Ok(());
-            }
-            let is_tested = self.perturb(reference, perturbation)?;
+            };
+            let is_tested = result?;
             self.extras.lock().tested += usize::from(is_extra && is_tested);
             if !is_tested && matches!(perturbation.fault, Fault::Upgrade {}) {
                 let message =
@@ -470,13 +485,14 @@ impl Search<'_> {
         let inject =
             |rendered: &[Arc<Object>]| (0..ATTEMPTS).find_map(|_| attempt(&is_known, rendered).transpose()).transpose();
         let Some(mut run) = inject(&[])? else { return Ok(false) };
+        let circumstance = format!("if {perturbation}");
         let mut rendered = Vec::new();
         let loses_secret =
             |symptom: &Symptom| symptom.is_grave() && symptom.object().is_some_and(|id| id.builtin_kind() == "Secret");
         if matches!(perturbation.fault, Fault::Upgrade {}) && run.symptoms.iter().any(loses_secret) {
             // Only a second run of the earlier version shows which of its values are random.
             rendered = reference::rendered_secrets(&run, perturbation.step);
-            if let Some(second) = inject(&rendered)? {
+            if let Some(second) = self.confirming(&run.symptoms[0], &circumstance, inject(&rendered))? {
                 let samples = reference::rendered_secrets(&second, perturbation.step);
                 if !second.symptoms.is_empty() || reference.loses_only_rendered_values(&run, &samples) {
                     run = second;
@@ -488,15 +504,16 @@ impl Search<'_> {
             return Ok(true);
         };
         if !is_known(&symptom) {
-            if let Some(failure) = reference.extend(&self.runner)? {
+            if let Some(failure) = self.confirming(&symptom, &circumstance, reference.extend(&self.runner))? {
                 self.unrepeated(&failure, "without any fault");
             }
             let is_same = |other: &Symptom| other.resembles(&symptom);
             let repeat =
                 || Ok::<_, Error>(attempt(&is_same, &rendered)?.filter(|run| run.symptoms.iter().any(is_same)));
-            if (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose()?.is_none() {
+            let repeated = (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose();
+            if self.confirming(&symptom, &circumstance, repeated)?.is_none() {
                 let gravest = run.symptoms.iter().find(|other| other.is_grave()).unwrap_or(&symptom);
-                self.unrepeated(gravest, &format!("if {perturbation}"));
+                self.unrepeated(gravest, &circumstance);
                 return Ok(true);
             }
         }
@@ -505,7 +522,7 @@ impl Search<'_> {
             run.checkpoints.last().is_some_and(|state| self.is_unproved(symptom, state, expected))
         };
         if run.symptoms.iter().all(is_unproved) {
-            self.note_unproved(&symptom, &format!("if {perturbation}"));
+            self.note_unproved(&symptom, &circumstance);
             return Ok(true);
         }
         if let Some(failure) = reference.failed_alternative(perturbation) {
@@ -579,6 +596,16 @@ impl Search<'_> {
 
     fn doubt(&self, limit: Option<Limit>, message: String) {
         self.outcome.lock().doubt(Doubt { limit, message }, &self.checks.accept);
+    }
+
+    /// Returns the result of the runs that were to confirm a symptom. If the deadline has ended them, the symptom
+    /// prevents a pass.
+    fn confirming<T>(&self, symptom: &Symptom, circumstance: &str, result: Result<T, Error>) -> Result<T, Error> {
+        if result.as_ref().is_err_and(Error::is_out_of_time) {
+            let message = format!("this occurred, but --time ended before it was confirmed: {symptom} {circumstance}");
+            self.doubt(Some(Limit::Unrepeated), message);
+        }
+        result
     }
 
     /// Reports a symptom that is not confirmed.

@@ -29,8 +29,8 @@ const INTERRUPTED: u8 = 130;
 /// The number of generated edits with `--thorough`.
 const EDITS: usize = 20;
 const TIME: Duration = Duration::from_secs(10 * 60);
-/// Leaves two of ten minutes for the runs that are in progress.
-const PROJECT_TIME: Duration = Duration::from_secs(8 * 60);
+/// Keeps the whole command under ten minutes.
+const PROJECT_TIME: Duration = Duration::from_secs(9 * 60);
 
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
@@ -109,7 +109,7 @@ pub struct Args {
     #[arg(long, value_name = "KIND")]
     data_kind: Vec<String>,
 
-    /// Time after which no further perturbation starts; the most promising ones come first [default: 10m, or 8m in a project]
+    /// Time limit of the exploration; the most promising perturbations come first [default: 10m, or 9m in a project]
     #[arg(long, value_name = "TIME", value_parser = positive)]
     time: Option<Duration>,
 
