@@ -484,6 +484,11 @@ def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
     expect(output, 'data.tier: "size-1" instead of "size-2" without any fault', default)
 
 
+def test_a_workload_without_a_ready_pod_is_no_result(work: Path) -> None:
+    expect(undisturbed(work, 2, "lacks-account", "small.yaml").stderr, "Deployment default/db never had a ready Pod")
+    undisturbed(work, 0, "lacks-account", "small.yaml", accept=["never-ready"])
+
+
 def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:
     report = json.loads(explore(work, 2, "--operator=./settings.py external", "--oracle=restart", "small.yaml", "-ojson").stdout)
     [doubt] = [doubt for doubt in report["doubts"] if doubt["limit"] == "missing-work"]

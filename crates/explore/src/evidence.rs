@@ -43,6 +43,17 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
     reports.into_keys().collect()
 }
 
+/// Returns the workloads that requested Pods, and had no ready one after any step.
+pub(crate) fn never_started(states: &[Checkpoint]) -> BTreeSet<&Id> {
+    let count = |object: &Object, paths: [&str; 2]| {
+        paths.iter().find_map(|path| object.fields.get(*path)?.as_u64()).unwrap_or_default()
+    };
+    let workloads = || states.iter().flat_map(|state| &state.objects).filter(|object| object.id.is_workload());
+    let with = |paths| BTreeSet::from_iter(workloads().filter(|it| count(it, paths) > 0).map(|it| &it.id));
+    &with([".spec.replicas", ".status.desiredNumberScheduled"])
+        - &with([".status.readyReplicas", ".status.numberReady"])
+}
+
 /// Returns whether a later reconciliation could repair a difference, and may wait for a resource that is ready in none
 /// of the `expected` states. That excuses no object which belongs only to resources that report readiness.
 pub(crate) fn may_await_readiness(difference: &Symptom, actual: &Checkpoint, expected: &[Checkpoint]) -> bool {
@@ -250,6 +261,28 @@ mod tests {
             let found =
                 [Strictness::Lenient, Strictness::Strict].map(|strictness| never_ready(&states, strictness).len());
             assert_eq!(found, expected, "{statuses:?}");
+        }
+    }
+
+    #[test]
+    fn a_workload_needs_a_ready_pod_after_some_step() {
+        let replicated = |wanted, ready| json!({"spec": {"replicas": wanted}, "status": {"readyReplicas": ready}});
+        let daemons = |wanted, ready| json!({"status": {"desiredNumberScheduled": wanted, "numberReady": ready}});
+        for (kind, versions, expected) in [
+            ("Deployment", vec![json!({"spec": {"replicas": 1}})], 1),
+            ("Deployment", vec![replicated(0, 0)], 0),
+            ("StatefulSet", vec![replicated(3, 0), replicated(0, 0)], 1),
+            ("StatefulSet", vec![replicated(3, 0), replicated(3, 1)], 0),
+            ("DaemonSet", vec![daemons(1, 0)], 1),
+            ("DaemonSet", vec![daemons(1, 1)], 0),
+            ("DaemonSet", vec![daemons(0, 0)], 0),
+        ] {
+            let states = Vec::from_iter(versions.iter().cloned().map(|mut object| {
+                object["kind"] = kind.into();
+                object["metadata"] = json!({});
+                Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }
+            }));
+            assert_eq!(never_started(&states).len(), expected, "{kind} {versions:?}");
         }
     }
 

@@ -48,7 +48,7 @@ pub struct Doubt {
 pub enum Limit {
     /// A request of the operator never succeeds.
     Rejected,
-    /// A custom resource never becomes ready.
+    /// A custom resource, or a workload of the operator, never becomes ready.
     NeverReady,
     /// The undisturbed runs disagree on which objects exist, or only one of them fails.
     Unstable,

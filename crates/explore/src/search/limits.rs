@@ -89,6 +89,9 @@ impl Search<'_> {
                 self.note_skipped_checks(&reference.sequence, &runs);
             }
         }
+        if is_declared && never_ready.is_empty() {
+            self.note_stalled_workloads(&runs[0]);
+        }
         for id in never_ready {
             let remedy = obstacle(&runs[0]).unwrap_or_else(|| match self.checks.pending_pods {
                 true => "the operator created no workload, so it does not wait for a Pod".to_owned(),
@@ -99,10 +102,12 @@ impl Search<'_> {
             if is_declared { self.doubt(Some(Limit::NeverReady), message) } else { self.warn(message) }
         }
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
+            let applies_resource = matches!(action.step, Step::Apply(_))
+                && action.manifests.iter().any(|manifest| manifest.id.builtin_kind().is_empty());
             if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {
                 self.warn(format!("the step `{action}` changed nothing"));
-            } else if activity.writes.is_empty() && is_given && self.checks.uses_samples(self.scenario) {
-                self.warn(format!("the operator did not react to the sample `{action}`"));
+            } else if activity.writes.is_empty() && is_given && applies_resource {
+                self.warn(format!("the operator did not react to `{action}`"));
             }
         }
         let objects = || runs[0].checkpoints.iter().flat_map(|checkpoint| checkpoint.mentioned());
@@ -110,6 +115,18 @@ impl Search<'_> {
             if !objects().any(|object| object.id.kind.eq_ignore_ascii_case(kind)) {
                 self.warn(format!("--data-kind {kind} matches no object"));
             }
+        }
+    }
+
+    /// Records a doubt for each workload of the operator whose Pods never start, although no resource reports that.
+    fn note_stalled_workloads(&self, run: &Recording) {
+        if self.runner.rules.strictness == Strictness::Lenient || self.checks.pending_pods {
+            return;
+        }
+        let written: BTreeSet<_> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
+        for id in &evidence::never_started(&run.checkpoints) & &written {
+            let remedy = "check that its ServiceAccount, claims and nodes exist, and pass any missing one with --setup";
+            self.doubt(Some(Limit::NeverReady), format!("{id} never had a ready Pod; {remedy}"));
         }
     }
 
