@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
+It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
 `injects-ca`, `loses-lease`, `needs-crd`, `one-replica` and `token` select other correct behavior.
 """
 
@@ -49,6 +49,9 @@ def reconcile(database: Json) -> None:
     old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
     data = {key: str(value) for key, value in database.get("spec", {}).items() if key != "tier" or "copies-tier" in BUGS}
     data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())
+    if "copies-token" in BUGS:
+        data["url"] = f"postgres://app:{PROCESS_ID}@db"
+        print("connecting to", data["url"], flush=True)
     if "keeps-settings" in BUGS:
         data = old | data
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}

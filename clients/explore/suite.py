@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -76,6 +77,12 @@ def test_a_token_of_each_start_is_a_hint_without_a_new_flag(work: Path) -> None:
     change = "Secret default/token gets a new value for data.token"
     expect(explore(work, 0, f"--replay={work}/replay").stdout, f"may be intended: {change}")
     expect(explore(work, 1, f"--replay={work}/replay", "--invariant=true").stdout, change)
+
+
+def test_the_files_of_a_finding_have_no_copy_of_a_secret(work: Path) -> None:
+    undisturbed(work, 1, "token copies-token", "small.yaml", "large.yaml", invariants=["Database: object.spec.replicas == 1"])
+    for name in ["1.html", "1.log"]:
+        assert set(re.findall(r"app:(.*?)@db", (work / name).read_text())) == {"***"}, name
 
 
 def test_a_stale_restart_deletes_a_claim(work: Path) -> None:

@@ -4,11 +4,14 @@ use crate::rig::{Line, Rejection, Topic, last_lines, service_account};
 use crate::run::{Recording, Runner};
 use crate::state::{Id, Symptom};
 use crate::{Error, Replay};
+use confidential::Redactor;
 use http::StatusCode;
 use regex::Regex;
 use serde::Serialize;
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// The number of requests that a finding shows between two steps or faults.
 const MAX_REQUESTS: usize = 4;
@@ -73,6 +76,18 @@ impl Finding {
         Finding { summary, symptoms: run.symptoms.clone(), history, also_if: Vec::new(), ignore, replay, run }
     }
 
+    /// Removes the values of the run's Secrets from its trace and its log, where other objects may have copied them.
+    pub(crate) fn mask_files(&self) -> io::Result<()> {
+        let secrets = &self.run.secrets;
+        for entry in fs::read_dir(self.trace())? {
+            let path = entry?.path();
+            if path.to_string_lossy().ends_with(".trace.jsonl") {
+                rewrite_lines(&path, |line| mask_record(line, secrets))?;
+            }
+        }
+        rewrite_lines(&self.log(), |line| secrets.redact(line))
+    }
+
     /// Returns the directory of the run's trace, which exists as long as the finding.
     pub fn trace(&self) -> &Path {
         self.run.directory.path()
@@ -82,6 +97,28 @@ impl Finding {
     pub fn log(&self) -> PathBuf {
         self.run.log()
     }
+}
+
+fn rewrite_lines(path: &Path, rewrite: impl Fn(&str) -> String) -> io::Result<()> {
+    let text = fs::read(path)?;
+    fs::write(path, String::from_iter(String::from_utf8_lossy(&text).lines().map(|line| rewrite(line) + "\n")))
+}
+
+/// Masks the values and messages in one line of a trace. Names stay, because the timeline joins requests by them.
+fn mask_record(line: &str, secrets: &Redactor) -> String {
+    let Ok(mut record) = serde_json::from_str::<Value>(line) else { return secrets.redact(line) };
+    let mut pending = vec![("", &mut record)];
+    while let Some((key, value)) = pending.pop() {
+        match value {
+            Value::Object(fields) => pending.extend(fields.iter_mut().map(|(key, field)| (key.as_str(), field))),
+            Value::Array(items) => pending.extend(items.iter_mut().map(|item| (key, item))),
+            Value::String(text) if matches!(key, "old" | "new" | "message" | "warnings") => {
+                *text = secrets.redact(text)
+            }
+            _ => {}
+        }
+    }
+    record.to_string()
 }
 
 /// Selects the steps and faults, the request that met the fault, and the requests for the worst-affected object.

@@ -215,6 +215,7 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
+        report.findings.iter().try_for_each(Finding::mask_files)?;
         let shortfall = shortfall(report, self.extras.into_inner());
         if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !is_interrupted) {
             outcome.doubt(doubt, &self.checks.accept);
