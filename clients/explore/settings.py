@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
-`injects-ca`, `loses-lease`, `needs-crd`, `one-replica` and `token` select other correct behavior.
+`injects-ca`, `loses-lease`, `needs-crd`, `one-replica`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -63,6 +63,10 @@ def reconcile(database: Json) -> None:
     if "fixed-size" in BUGS:
         spec = CLAIM_SPEC | {"resources": {"requests": {"storage": f"{data['replicas']}Gi"}}}
         send("POST", CLAIMS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
+    if "warns" in BUGS and data["replicas"] != "1":
+        subject = owner | {"namespace": "default"}
+        event = {"metadata": {"name": name}, "involvedObject": subject, "type": "Warning", "reason": "ResizeUnsupported"}
+        send("POST", "/api/v1/namespaces/default/events", event, tolerated=409)
     if "kills-pods" in BUGS and uid not in reconciled:
         send("DELETE", PODS)
         template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}

@@ -252,6 +252,7 @@ def test_no_oracle_excuses_a_loss_of_data(work: Path) -> None:
 def test_a_claim_must_grow_but_need_not_shrink(work: Path) -> None:
     expect(check_history(work, 1, "fixed-size", "small.yaml", "large.yaml"), 'requests.storage: "1Gi" instead of "2Gi" without any fault')
     expect(check_history(work, 0, "fixed-size", "large.yaml", "small.yaml"), "Hint", '"2Gi" instead of "1Gi"')
+    expect(check_history(work, 0, "fixed-size warns", "small.yaml", "large.yaml"), "Hint", '"1Gi" instead of "2Gi"')
 
 
 def test_a_restart_must_not_stop_pods(work: Path) -> None:

@@ -3,7 +3,7 @@
 use crate::edit::to_json;
 use crate::evidence::is_setback;
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within};
+use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within, mentions_volume};
 use kinds::quantity::Quantity;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,9 +112,10 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
     let objects = |is_selected: &dyn Fn(&Symptom) -> bool| {
         Vec::from_iter(differences.iter().filter(|it| is_selected(it)).filter_map(Symptom::object).cloned())
     };
-    let failing = objects(&is_setback);
+    let mut reporting = objects(&|difference| is_setback(difference) || is_volume_report(difference));
+    reporting.extend(state.volume_warnings.iter().cloned());
     let may_be_intended = |difference: &Symptom| {
-        let is_reported = |object: &Id| failing.iter().any(|resource| may_concern(state, object, resource));
+        let is_reported = |object: &Id| reporting.iter().any(|resource| may_concern(state, object, resource));
         may_be_intended(difference, state, is_edit, difference.object().is_some_and(is_reported))
     };
     let immutable = objects(&|difference| {
@@ -122,6 +123,8 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
             && may_be_intended(difference)
     });
     for difference in differences {
+        let is_autoscaled = matches!(&difference, Symptom::Field { object, field, .. }
+            if matches!(field.as_str(), "spec.replicas" | "status.readyReplicas") && state.is_autoscaled(object));
         // An operator may report that it cannot apply an edit to the immutable field of a volume. It can replace a Job.
         let explains = |cause: &Id, object: &Id| {
             cause == object || cause.builtin_kind() != "Job" && may_concern(state, cause, object)
@@ -133,7 +136,8 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
         } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference))
-            || keeps_immutable && is_builtin_condition(&difference)
+            || keeps_immutable && is_condition(&difference)
+            || is_autoscaled
         {
             classified.tolerated.push(difference);
         } else {
@@ -156,9 +160,16 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
 }
 
-/// Returns whether a difference is in a condition that a built-in controller derives from other objects.
-fn is_builtin_condition(difference: &Symptom) -> bool {
-    matches!(difference, Symptom::Field { object, field, .. } if !object.builtin_kind().is_empty() && is_within(field, "status.conditions"))
+fn is_condition(difference: &Symptom) -> bool {
+    matches!(difference, Symptom::Field { field, .. } if is_within(field, "status.conditions"))
+}
+
+/// Returns whether the status of a custom resource reports something about a volume that a new cluster's does not.
+fn is_volume_report(difference: &Symptom) -> bool {
+    let Symptom::Field { object, field, actual: Some(actual), .. } = difference else { return false };
+    object.builtin_kind().is_empty()
+        && is_within(field, "status")
+        && (mentions_volume(field) || mentions_volume(actual))
 }
 
 /// Returns whether the state of `cause` can explain that of `object`: both belong to one custom resource, or `cause`
@@ -172,7 +183,7 @@ fn may_concern(state: &Checkpoint, cause: &Id, object: &Id) -> bool {
 }
 
 /// Returns whether a correct operator can cause a difference. `reports_problem` is set if the custom resource of its
-/// object is worse off than in a new cluster.
+/// object is worse off than in a new cluster, or has a report about a volume.
 fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, reports_problem: bool) -> bool {
     match difference {
         // An operator has to expand a claim, or to report that it does not. No claim can shrink.
@@ -269,7 +280,9 @@ mod tests {
             ("db-0", "elastic", "Bound", "900Mi", "Failed", 0),
             ("db-0", "elastic", "Pending", "900Mi", "Updated", 0),
             ("db-0", "fixed", "Bound", "900Mi", "Updated", 0),
-            ("data-db-0", "elastic", "Bound", "900Mi", "Updated", 0),
+            ("db-0", "elastic", "Bound", "900Mi", "ResizeSkipped", 0),
+            ("data-db-0", "elastic", "Bound", "900Mi", "Updated", 1),
+            ("data-db-0", "elastic", "Bound", "900Mi", "Failed", 0),
         ] {
             let claim = format!(
                 "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {name}}}, \
@@ -283,6 +296,67 @@ mod tests {
             ];
             let found = super::classify(&steps("a1 a2"), &state, differences).wrong;
             assert_eq!(found.len(), wrong, "{name} {class} {phase} {size} {status}");
+        }
+    }
+
+    #[test]
+    fn a_condition_or_an_event_can_report_that_a_claim_does_not_grow() {
+        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
+        let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: db}, \
+            spec: {storageClassName: elastic}, status: {phase: Bound}}";
+        let class = "{apiVersion: v1, kind: StorageClass, metadata: {name: elastic}, allowVolumeExpansion: true}";
+        let difference = |object: &Id, field: &str, actual: &str, expected: Option<&str>| Symptom::Field {
+            object: object.clone(),
+            field: field.to_owned(),
+            actual: Some(format!("{actual:?}")),
+            expected: expected.map(|value| format!("{value:?}")),
+        };
+        let resource = &steps("a1")[0].manifests[0].id;
+        for (condition, actual, expected, has_event, wrong) in [
+            ("Ready", "False", Some("True"), false, 0),
+            ("StorageInSync", "False", Some("True"), false, 0),
+            ("ResizeUnsupported", "True", None, false, 0),
+            ("Updated", "True", None, false, 1),
+            ("Updated", "True", None, true, 0),
+        ] {
+            let state = Checkpoint {
+                objects: [claim, class].map(|yaml| reduce(yaml).into()).into(),
+                volume_warnings: has_event.then(|| resource.clone()).into_iter().collect(),
+                ..Checkpoint::default()
+            };
+            let differences = vec![
+                difference(&state.objects[0].id, "spec.resources.requests.storage", "1Gi", Some("2Gi")),
+                difference(resource, &format!("status.conditions.{condition}"), actual, expected),
+            ];
+            let found = super::classify(&steps("a1 a2"), &state, differences).wrong;
+            assert_eq!(found.len(), wrong, "{condition} {has_event}");
+        }
+    }
+
+    #[test]
+    fn an_autoscaler_decides_the_replicas_but_they_must_be_ready() {
+        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
+        for (target, ready, wrong) in [
+            ("kind: Deployment, name: web", 2, 0),
+            ("name: web", 2, 0),
+            ("kind: Deployment, name: web", 1, 2),
+            ("kind: Deployment, name: other", 2, 2),
+            ("kind: StatefulSet, name: web", 2, 2),
+        ] {
+            let workload = reduce(&format!(
+                "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web}}, \
+                spec: {{replicas: 2}}, status: {{readyReplicas: {ready}}}}}"
+            ));
+            let scaler = reduce(&format!(
+                "{{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {{name: web}}, \
+                spec: {{scaleTargetRef: {{{target}}}}}}}"
+            ));
+            let differences = [("spec.replicas", 2), ("status.readyReplicas", ready)].map(|(field, actual)| {
+                let (object, field) = (workload.id.clone(), field.to_owned());
+                Symptom::Field { object, field, actual: Some(actual.to_string()), expected: Some("3".to_owned()) }
+            });
+            let state = Checkpoint { objects: vec![workload.into(), scaler.into()], ..Checkpoint::default() };
+            assert_eq!(super::classify(&steps("a1 a2"), &state, differences.into()).wrong.len(), wrong, "{target}");
         }
     }
 

@@ -3,11 +3,11 @@
 use super::Rejection;
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
-use crate::state::{Change, Checkpoint, Id, Object, Rules, differing, is_lock, items, text};
+use crate::state::{Change, Checkpoint, Id, Object, Rules, differing, is_lock, items, mentions_volume, text};
 use apiserver::registry::Stored;
 use bytes::Bytes;
 use confidential::Redactor;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use store::{Event, Key, Range, Revision, Store, Watch, WatchError};
@@ -145,8 +145,12 @@ impl Journal {
     /// Reads the writes since the last call. An error is permanent.
     pub fn catch_up(&mut self) -> Result<(), WatchError> {
         while let Some(batch) = self.watch.try_next()? {
-            for event in batch.events.iter().filter(|event| !event.key.starts_with("/registry/events/")) {
-                self.record(event);
+            for event in batch.events.iter() {
+                if event.key.starts_with("/registry/events/") {
+                    self.recent.volume_warnings.extend(event.value.as_ref().and_then(volume_warning));
+                } else {
+                    self.record(event);
+                }
             }
         }
         Ok(())
@@ -175,7 +179,8 @@ impl Journal {
 
     /// Returns the checkpoint, and starts the next one.
     pub fn take_checkpoint(&mut self) -> Checkpoint {
-        Checkpoint { objects: self.objects().cloned().collect(), ..std::mem::take(&mut self.recent) }
+        let next = Checkpoint { volume_warnings: self.recent.volume_warnings.clone(), ..Checkpoint::default() };
+        Checkpoint { objects: self.objects().cloned().collect(), ..std::mem::replace(&mut self.recent, next) }
     }
 
     /// Records that the operator has stopped Pods of a workload.
@@ -295,6 +300,15 @@ impl Journal {
             }
         }
     }
+}
+
+/// Returns the custom resource of a stored Event, if that is a warning about a volume.
+fn volume_warning(stored: &Bytes) -> Option<Id> {
+    let event = parse(stored).filter(|event| event["type"] == "Warning")?;
+    let subject = &event["involvedObject"];
+    let id = Id::of(&json!({"apiVersion": subject["apiVersion"], "kind": subject["kind"], "metadata": subject}));
+    let is_about_volume = ["reason", "message"].iter().any(|key| mentions_volume(text(&event[key])));
+    (is_about_volume && id.builtin_kind().is_empty()).then_some(id)
 }
 
 fn parse(stored: &Bytes) -> Option<Value> {

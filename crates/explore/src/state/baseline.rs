@@ -27,6 +27,8 @@ pub(crate) struct Checkpoint {
     pub renewed: Vec<(Id, String)>,
     /// The workloads whose Pods the operator has stopped, and such Pods without a workload.
     pub stopped: BTreeSet<Id>,
+    /// The custom resources that have had a warning Event about a volume, in this step or an earlier one.
+    pub volume_warnings: BTreeSet<Id>,
 }
 
 impl Checkpoint {
@@ -44,6 +46,21 @@ impl Checkpoint {
             objects
         });
         old != new || self.created.iter().any(|object| old.iter().all(|(id, ..)| *id != object.stable_id()))
+    }
+
+    /// Returns whether an autoscaler decides the replicas of a workload, and all of them are ready.
+    pub fn is_autoscaled(&self, workload: &Id) -> bool {
+        let is_scaled = |target: &Object| {
+            self.objects.iter().any(|scaler| {
+                scaler.id.namespace == target.id.namespace
+                    && scaler.text_at(".spec.scaleTargetRef.name") == target.id.name
+                    && ["", &target.id.kind].contains(&scaler.text_at(".spec.scaleTargetRef.kind"))
+            })
+        };
+        self.objects.iter().filter(|object| workload.stands_for(&object.id)).any(|target| {
+            let wanted = target.fields.get(".spec.replicas");
+            is_scaled(target) && wanted.is_some() && wanted == target.fields.get(".status.readyReplicas")
+        })
     }
 
     /// Returns the objects that some resources own, directly or indirectly.

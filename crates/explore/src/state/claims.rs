@@ -2,6 +2,15 @@
 
 use super::{Checkpoint, Id, Object, text};
 
+/// Parts of the words by which an operator refers to a volume or its expansion.
+const VOLUME_WORDS: [&str; 8] = ["resiz", "expan", "storage", "volume", "pvc", "claim", "disk", "capacity"];
+
+/// Returns whether a name or a message is about a volume.
+pub(crate) fn mentions_volume(text: &str) -> bool {
+    let text = text.to_lowercase();
+    VOLUME_WORDS.iter().any(|word| text.contains(word))
+}
+
 impl Checkpoint {
     /// Returns whether a StatefulSet creates a claim from one of its templates.
     pub fn has_template_of(&self, claim: &Id) -> bool {
@@ -20,8 +29,8 @@ impl Checkpoint {
             && sets.any(|set| set.id.namespace == claim.namespace && has_template(set))
     }
 
-    /// Returns whether one update gives a claim the larger size that it has in a new cluster: it is bound, its class
-    /// allows expansion, and its size does not come from the immutable template of a StatefulSet.
+    /// Returns whether one update gives a claim the larger size that it has in a new cluster: it is bound, and its class
+    /// allows expansion. That holds for a claim from the immutable template of a StatefulSet too.
     pub fn can_expand(&self, claim: &Id) -> bool {
         let allows_expansion = |name: &str| {
             let mut classes = self.objects.iter().filter(|object| object.id.builtin_kind() == "StorageClass");
@@ -29,9 +38,7 @@ impl Checkpoint {
                 .any(|class| class.id.name == name && class.fields.get(".allowVolumeExpansion") == Some(&true.into()))
         };
         self.objects.iter().filter(|object| claim.stands_for(&object.id)).any(|object| {
-            object.text_at(".status.phase") == "Bound"
-                && allows_expansion(object.text_at(".spec.storageClassName"))
-                && !self.has_template_of(&object.id)
+            object.text_at(".status.phase") == "Bound" && allows_expansion(object.text_at(".spec.storageClassName"))
         })
     }
 }

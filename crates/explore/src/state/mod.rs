@@ -17,6 +17,7 @@ mod view;
 mod wording;
 
 pub(crate) use baseline::{Baseline, Checkpoint};
+pub(crate) use claims::mentions_volume;
 pub use ignore::Ignore;
 pub(crate) use loss::Losses;
 pub use object::Id;
