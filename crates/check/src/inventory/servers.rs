@@ -8,7 +8,7 @@ use crate::input::{is_crd, type_of};
 use crate::platform;
 use crate::proof::Doubt;
 use object::Value;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// The work of one server. The numbers are positions of entries.
 #[derive(Default)]
@@ -19,6 +19,8 @@ pub(crate) struct Server<'a> {
     pub context: Vec<usize>,
     /// The groups and kinds whose CRDs the cluster is not known to have.
     pub borrowed: HashSet<(&'a str, &'a str)>,
+    /// The cluster that it stands for.
+    pub cluster: &'a str,
 }
 
 /// The facts from which servers are planned.
@@ -62,7 +64,23 @@ impl<'a> Planner<'a> {
             .collect()
     }
 
-    fn plan_cluster(&self, cluster: Option<&Site>, deployers: impl Iterator<Item = Vec<usize>>) -> Vec<Server<'a>> {
+    /// Returns the servers on which the objects for a wider selection of clusters meet the namespaces and the policies of a
+    /// narrower one. The verdict on a CRD is the same everywhere.
+    pub fn plan_narrower(&self) -> Vec<Server<'a>> {
+        let sites: BTreeSet<&Site> = self.shared.iter().map(|it| &self.entries[*it].deployer.site).collect();
+        let plan = |site: &'a Site| {
+            let mut deployers = Members::new();
+            for (position, Entry { deployer, manifest, .. }) in self.entries.iter().enumerate() {
+                if self.rank(position, Some(site)) == Some(Rank::Inherited) && !is_crd(&manifest.value) {
+                    deployers.entry((&deployer.site.name, &deployer.name)).or_default().push(position);
+                }
+            }
+            self.plan_cluster(Some(site), deployers.into_values())
+        };
+        sites.into_iter().filter(|site| site.is_selection()).flat_map(plan).collect()
+    }
+
+    fn plan_cluster(&self, cluster: Option<&'a Site>, deployers: impl Iterator<Item = Vec<usize>>) -> Vec<Server<'a>> {
         let available = self.available(cluster);
         let differs = |pair: &[usize]| !has_same_effect(self.value(pair[0]), self.value(pair[1]));
         let disputed: Vec<_> = available.iter().filter(|(_, copies)| copies.windows(2).any(differs)).collect();
@@ -89,7 +107,7 @@ impl<'a> Planner<'a> {
             context.sort_unstable();
             let foreign = context.iter().filter(|it| self.rank(**it, cluster) == Some(Rank::Borrowed));
             let borrowed = foreign.filter_map(|position| defined_type(self.value(*position))).collect();
-            Server { members, context, borrowed }
+            Server { members, context, borrowed, cluster: cluster.map_or("", |site| &site.name) }
         };
         groups.into_iter().map(server).collect()
     }

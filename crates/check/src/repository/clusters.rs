@@ -16,6 +16,14 @@ use std::sync::Arc;
 /// Argo CD's name for the cluster that it runs in.
 const IN_CLUSTER: &str = "in-cluster";
 
+/// The roots that share a cluster, from the most to the fewest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Scope {
+    Repository,
+    Directory,
+    Root,
+}
+
 /// Returns the roots that no other root turned out to deploy, as through a path with a variable.
 pub(super) fn independent(mut roots: Vec<Root>, nodes: &[Node]) -> Vec<Root> {
     let mut readers: HashMap<&PathBuf, Vec<usize>> = HashMap::new();
@@ -296,59 +304,76 @@ impl<'a> Trees<'a> {
 
     /// Gives each entry point the most general name under which no other one has a deployer of the same name.
     fn cluster_names(&self, entry_points: &[&Root]) -> HashMap<usize, String> {
-        let choices = |root: &Root| {
-            let (directory, name) = (directory_name(self.context, &root.file), &self.nodes[root.node].deployer.name);
-            let general = if root.tool == Some(Tool::Argo) { IN_CLUSTER } else { &directory };
-            [general, &directory, name.trim_start_matches("./")].map(str::to_owned)
+        let name = |root: &Root, scope: Scope| match scope {
+            Scope::Repository if root.tool == Some(Tool::Argo) => IN_CLUSTER.to_owned(),
+            Scope::Repository | Scope::Directory => directory_name(self.context, &root.file),
+            Scope::Root => self.nodes[root.node].deployer.name.trim_start_matches("./").to_owned(),
         };
         let deployers = |root: &Root| -> HashSet<&str> {
             let known =
                 self.below[&root.node].iter().filter(|node| node.deployer.doubt != Some(Doubt::UnknownParameters));
             known.map(|node| node.deployer.name.as_str()).collect()
         };
-        let mut counts: HashMap<(usize, String, &str), usize> = HashMap::new();
+        let shared = [Scope::Repository, Scope::Directory];
+        let mut counts: HashMap<(Scope, String, &str), usize> = HashMap::new();
         for root in entry_points {
-            for (level, name) in choices(root).into_iter().enumerate() {
-                deployers(root).into_iter().for_each(|it| *counts.entry((level, name.clone(), it)).or_default() += 1);
+            for scope in shared {
+                deployers(root)
+                    .into_iter()
+                    .for_each(|it| *counts.entry((scope, name(root, scope), it)).or_default() += 1);
             }
         }
-        let separate = self.separate_directories(entry_points);
-        let name = |root: &Root| {
-            let choices = choices(root);
-            let is_unique = |level: &usize| {
-                deployers(root).into_iter().all(|it| counts[&(*level, choices[*level].clone(), it)] == 1)
-            };
-            let first = usize::from(separate.contains(&root.file.parent()));
-            choices[(first..2).find(is_unique).unwrap_or(2)].clone()
+        let widest = self.widest_scopes(entry_points);
+        let choose = |root: &Root| {
+            let is_unique =
+                |scope: &Scope| deployers(root).into_iter().all(|it| counts[&(*scope, name(root, *scope), it)] == 1);
+            let mut allowed =
+                shared.into_iter().filter(|scope| widest.get(&root.node).is_none_or(|widest| scope >= widest));
+            name(root, allowed.find(is_unique).unwrap_or(Scope::Root))
         };
-        entry_points.iter().map(|root| (root.node, name(root))).collect()
+        entry_points.iter().map(|root| (root.node, choose(root))).collect()
     }
 
-    /// Returns the directories that have an Argo CD of their own, because another one deploys the same workload or claim to
-    /// its local cluster. A change must not move a root to another cluster, so the previous revision decides if it has one.
-    fn separate_directories(&self, entry_points: &[&'a Root]) -> HashSet<Option<&'a Path>> {
+    /// Returns the widest scope of each root of Argo CD, by its node. Two roots that deploy the same workload or claim to
+    /// their local cluster have separate ones. A change must not move a root to another cluster, so the previous revision
+    /// decides if it has the root, or another one of its directory.
+    fn widest_scopes(&self, entry_points: &[&'a Root]) -> HashMap<usize, Scope> {
         let deployed = self.context.previous.iter().filter(|old| old.site.is_cluster);
-        let previous: HashMap<&str, &Site> = deployed.map(|old| (old.name.as_str(), &old.top().site)).collect();
+        let previous: HashMap<&str, &Deployer> = deployed.map(|old| (old.name.as_str(), old.top())).collect();
         let is_local = |node: &&&Node| {
             let mut lineage = std::iter::successors(Some(**node), |it| it.parent.map(|parent| &self.nodes[parent]));
             lineage.all(|it| it.destination.is_none())
         };
         let is_exclusive = |it: &&Manifest| it.kind() == "PersistentVolumeClaim" || pod_spec_path(&it.value).is_some();
-        let mut owners: HashMap<String, HashSet<Option<&Path>>> = HashMap::new();
+        let roots = Vec::from_iter(entry_points.iter().filter(|root| root.tool == Some(Tool::Argo)));
+        let mut owners: HashMap<String, Vec<&Root>> = HashMap::new();
+        // Whether a root or a directory has a cluster of its own.
         let mut decided = HashMap::new();
-        for root in entry_points.iter().filter(|root| root.tool == Some(Tool::Argo)) {
-            let (directory, nodes) = (root.file.parent(), &self.below[&root.node]);
+        let mut directories = HashMap::new();
+        for root in &roots {
+            let nodes = &self.below[&root.node];
             for manifest in nodes.iter().filter(is_local).flat_map(|node| &node.build.manifests).filter(is_exclusive) {
-                owners.entry(manifest.qualified_name()).or_default().insert(directory);
+                owners.entry(manifest.qualified_name()).or_default().push(root);
             }
-            if let Some(site) = nodes.iter().find_map(|node| previous.get(node.deployer.name.as_str())) {
-                *decided.entry(directory).or_insert(true) &= site.name != IN_CLUSTER;
+            if let Some(old) = nodes.iter().find_map(|node| previous.get(node.deployer.name.as_str())) {
+                decided.insert(root.node, old.site.name == old.name.trim_start_matches("./"));
+                *directories.entry(root.file.parent()).or_insert(true) &= old.site.name != IN_CLUSTER;
             }
         }
-        for directory in owners.into_values().filter(|directories| directories.len() > 1).flatten() {
-            decided.entry(directory).or_insert(true);
+        let pairs = owners.values().flat_map(|all| all.iter().flat_map(move |one| all.iter().map(move |it| (one, it))));
+        for (root, rival) in pairs.filter(|(root, rival)| root.node != rival.node) {
+            if root.file.parent() != rival.file.parent() {
+                directories.entry(root.file.parent()).or_insert(true);
+            } else if decided.get(&rival.node) != Some(&false) {
+                decided.entry(root.node).or_insert(true);
+            }
         }
-        decided.into_iter().filter_map(|(directory, is_separate)| is_separate.then_some(directory)).collect()
+        let scope = |root: &Root| match (decided.get(&root.node), directories.get(&root.file.parent())) {
+            (Some(true), _) => Scope::Root,
+            (_, Some(true)) => Scope::Directory,
+            _ => Scope::Repository,
+        };
+        roots.iter().map(|root| (root.node, scope(root))).collect()
     }
 
     /// Returns the directories in which Flux or Argo CD decides what is deployed. Deployers that are all applied by hand

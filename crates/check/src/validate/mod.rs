@@ -206,8 +206,11 @@ impl<'a> Check<'a> {
             baseline::merge_findings(&mut findings, &previous.input.findings, settings);
         }
         findings.extend(effects.findings);
+        // A change can cause a finding about an object that it does not edit.
         let unused = settings.accepted.iter().filter(|accepted| {
             !effects.changes.iter().any(|change| review::names(accepted, &change.object, &change.cluster))
+                && !all.iter().any(|it| review::names(accepted, &it.manifest.qualified_name(), &it.deployer.site.name))
+                && !deployers.iter().any(|it| review::names(accepted, &it.name, &it.home().name))
         });
         findings.extend(
             unused.map(|it| Finding::in_file(Severity::Warning, "--accept", 0, format!("no change is named {it}"))),
@@ -314,7 +317,7 @@ impl<'a> Check<'a> {
 
         let mut servers = planner.plan();
         let repeats = take_repeats(&mut servers, entries, &requests, &previous);
-        let replies = parallel::map(&servers, |server| {
+        let submit = |server: &Server| {
             let stored = server.context.iter().filter(|it| server.members.binary_search(it).is_err());
             let old = stored.chain(&server.members).filter_map(|position| previous[*position]);
             let job = Job {
@@ -331,9 +334,9 @@ impl<'a> Check<'a> {
                 templates::admit(&job, &mut diagnostics, runner)?;
             }
             Ok(diagnostics)
-        });
+        };
         let mut responses = Responses { entries: vec![Default::default(); entries.len()], sources: Vec::new() };
-        for (server, reply) in servers.iter().zip(replies) {
+        for (server, reply) in servers.iter().zip(parallel::map(&servers, submit)) {
             let mut reply = reply?.into_iter();
             for (position, diagnostics) in server.members.iter().zip(&mut reply) {
                 let (group, _, kind) = type_of(value(position));
@@ -348,6 +351,15 @@ impl<'a> Check<'a> {
         }
         for (repeat, first) in repeats {
             responses.entries[repeat] = responses.entries[first].clone();
+        }
+        let narrower = planner.plan_narrower();
+        for (server, reply) in narrower.iter().zip(parallel::map(&narrower, submit)) {
+            for (position, mut diagnostics) in server.members.iter().zip(reply?) {
+                let known = &mut responses.entries[*position].0;
+                diagnostics.retain(|diagnostic| !known.contains(diagnostic));
+                diagnostics.iter_mut().for_each(|it| it.message += &format!("; this applies to {}", server.cluster));
+                known.extend(diagnostics);
+            }
         }
         for (position, (diagnostics, _)) in responses.entries.iter_mut().enumerate() {
             let (entry, request) = (&entries[position], requests[position]);

@@ -108,3 +108,31 @@ fn roots_that_deploy_the_same_workload_are_separate_clusters() {
     let report = review(&[&files[..], &[("apps/test/a.yaml", CLAIM)]].concat(), &[("apps/test/b.yaml", &database)]);
     expect(&report, r#""action":"delete""#, false);
 }
+
+#[test]
+fn an_object_for_all_clusters_must_be_valid_in_each_selection() {
+    for (labels, is_rejected) in [("", true), ("env: test", false), ("zone: a", false)] {
+        let report = review_beside_prod(labels, &[("prod/b.yaml", RESTRICTED)], &[("one/b.yaml", POD)]);
+        assert_eq!(severities(&report, "PodSecurity"), Vec::from_iter(is_rejected.then_some("error")), "{report}");
+        assert_eq!(severities(&report, "applies to <cluster>[env=prod]"), severities(&report, "PodSecurity"));
+    }
+}
+
+#[test]
+fn roots_in_one_directory_can_be_separate_clusters() {
+    let [prod, test] = ["prod", "test"].map(|env| {
+        let local = APPLICATION.replace("prod", "in-cluster");
+        local.replace("name: shop", &format!("name: {env}")).replace("path: apps", &format!("path: apps/{env}"))
+    });
+    let database = STATEFUL_SET.replace("${V}", "1");
+    let only_prod = [("roots/prod.yaml", &*prod), ("apps/prod/a.yaml", &database), ("apps/prod/b.yaml", CLAIM)];
+    let of_test = [("roots/test.yaml", &*test), ("apps/test/a.yaml", &database)];
+    let files = [&only_prod[..], &of_test].concat();
+    let report = review(&files, &[("apps/prod/a.yaml", &database.replace("name: db", "name: orders"))]);
+    assert_eq!(severities(&report, "is left behind"), ["warning"], "{report}");
+    let report = review(&files, &[("apps/test/b.yaml", &CLAIM.replace("1Gi", "1Mi"))]);
+    expect(&report, r#""severity":"error""#, false);
+    // A new root may be a copy whose namespace was forgotten.
+    let report = review(&only_prod, &[of_test[0], ("apps/test/a.yaml", &database.replace("image: db", "image: a"))]);
+    expect(&report, r#""action":"change""#, true);
+}
