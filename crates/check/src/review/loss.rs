@@ -7,7 +7,7 @@ use crate::inventory::Entry;
 use crate::platform;
 use crate::repository::fields::{entries, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
-use crate::unknown::{contains_placeholder, may_be};
+use crate::unknown::{contains_placeholder, mark_outdated, may_be};
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
 use object::Value;
@@ -155,7 +155,11 @@ pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_force
         _ if is_parent || is_data && is_forced => true,
         "spec.replicas" | "spec.ordinals.start" if has_claims(&key(object), object) => may_delete_when_scaled(object),
         _ if has_operator_data(object) => !harmless::allows_any_value(field),
-        _ => field == RECLAIM_POLICY.join(".") || volumes::selects_data(field),
+        _ => {
+            let mut outdated = object.clone();
+            mark_outdated(&mut outdated, &[field.to_owned()]);
+            field == RECLAIM_POLICY.join(".") || volumes::are_moved(&outdated, object)
+        }
     }
 }
 

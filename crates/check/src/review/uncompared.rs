@@ -5,7 +5,7 @@
 
 use super::edits::{Edit, EditKind, Edits, changed_fields};
 use super::fate::{Fate, Successors};
-use super::{Review, generators, harmless, key, loss};
+use super::{Review, generators, harmless, key, loss, volumes};
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, type_of};
 use crate::inventory::pairing::Revision;
@@ -97,15 +97,12 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     if kinds.iter().all(|kind| matches!(kind, Opaque::Excluded | Opaque::Clusters)) {
         return false;
     }
-    // The rendering shows the effect of a value, except on the objects that a placeholder hides.
-    let shows_values = |other: &Deployer| match kinds.first() {
-        Some(Opaque::Variables) => has_same_essence(other, deployer),
-        first => first == Some(&Opaque::Lookup),
-    };
+    // The rendering shows the effect of a value, except on the objects that a placeholder or a lookup hides.
+    let is_rendered = matches!(kinds.first(), Some(Opaque::Variables | Opaque::Lookup));
     let is_input = |field: &str, other: &Deployer| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
         // The Applications of an ApplicationSet are deployers of their own.
         ["spec", "template", "spec", "source" | "sources", ..] => false,
-        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !shows_values(other),
+        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !is_rendered || !has_same_essence(other, deployer),
         ["spec", ..] => true,
         _ => false,
     };
@@ -231,6 +228,7 @@ fn is_risky_update(review: &Review, successors: &Successors, old: &Deployer, bui
     let is_risky = |field: &String| loss::may_depend_on(&built.value, field, deploys, is_forced);
     changed_fields(before, &built.value).iter().any(is_risky)
         || loss::of_spec(before, &built.value).is_some()
+        || volumes::are_moved(before, &built.value)
         || loss::is_data(before) && old.recreation(before, &built.value).is_some()
 }
 

@@ -1,26 +1,31 @@
 //! Finds the workloads that leave their data behind, as a renamed StatefulSet does.
+//!
+//! Each writable mount of lasting storage needs a proof that its container still finds the data: the same directory of the
+//! same storage at the same path, on the same nodes, and with the same paths in the container's settings.
 
-use super::{Action, Change, Review, is_accepted};
-use crate::field;
+use super::edits::shares_objects;
+use super::{Action, Change, Renderings, Review, is_accepted};
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::pod_spec_path;
+use crate::input::{pod_spec_path, type_of};
 use crate::inventory::{Entry, Site};
-use crate::repository::fields::{entries, given, is_true, list, text};
+use crate::repository::fields::{entries, given, is_true, list, nodes, text};
+use crate::{field, references};
 use object::{Value, json};
-use std::collections::{BTreeMap, HashSet};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
 /// The types of volumes whose content comes from other objects.
 const DERIVED_TYPES: [&str; 6] = ["configMap", "downwardAPI", "gitRepo", "image", "projected", "secret"];
 
-/// The directories that belong to a node's operating system.
-const SYSTEM_DIRECTORIES: [&str; 8] = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/var/log", "/var/run"];
+/// The paths that belong to a node's operating system.
+const SYSTEM_PATHS: [&str; 8] = ["/dev", "/etc/localtime", "/lib", "/proc", "/run", "/sys", "/var/log", "/var/run"];
 
 #[derive(Clone, PartialEq, Eq, Hash)]
-enum Storage<'a> {
+enum Storage {
     /// The namespace and the name of a claim. The first claim of a StatefulSet's template stands for all of them.
-    Claim(&'a str, String),
-    /// The fields that locate a writable volume of another lasting type, such as `hostPath` or `nfs`.
+    Claim(String, String),
+    /// The fields that locate a volume of another lasting type, such as `hostPath` or `nfs`.
     Inline(BTreeMap<String, String>),
     /// An empty volume that ends with its Pod.
     Scratch,
@@ -28,230 +33,298 @@ enum Storage<'a> {
     Provided,
 }
 
-/// A volume in a container that runs as long as its Pod. A webhook or an operator may mount a claim that no such container
-/// names, so that counts as a mount at the volume's name in a container without a name.
-struct Mount<'a> {
-    container: &'a str,
-    volume: &'a str,
-    path: &'a Path,
-    storage: Storage<'a>,
-    sub_path: &'a str,
+#[derive(Clone)]
+struct Mount {
+    volume: String,
+    path: PathBuf,
+    storage: Storage,
+    sub_path: String,
+    is_writable: bool,
+    /// The fields that select the Pod's node, if each node has its own content.
+    placement: Option<[Option<Value>; 3]>,
 }
 
-/// The volumes of one object.
+/// A container that runs as long as its Pod. A webhook or an operator may mount a claim that no such container names, so
+/// that counts as a mount at the volume's name in a container without a name.
+struct Container {
+    /// The names of its workload and of itself.
+    name: [String; 2],
+    mounts: Vec<Mount>,
+    /// The paths in its command, its arguments, its environment and its ConfigMaps, such as the value of `PGDATA`.
+    named_paths: BTreeSet<PathBuf>,
+}
+
+/// The storage of one entry. That of a KubeVela Application is in the objects that it renders.
 #[derive(Default)]
-struct Volumes<'a> {
-    /// The claims that it creates, each with its manifest or template.
-    defined: Vec<(Storage<'a>, &'a Value)>,
-    mounts: Vec<Mount<'a>>,
+struct Volumes {
+    claims: Vec<Storage>,
+    containers: Vec<Container>,
 }
 
-/// The storage of all objects, by site.
-#[derive(Default)]
-struct Usage<'a, 'v> {
-    /// The storage that a workload mounts after the change.
-    mounted: HashSet<(&'a Site, &'v Storage<'a>)>,
-    /// The claims that start with content, and that no workload has mounted before.
-    restored: HashSet<(&'a Site, &'v Storage<'a>)>,
-    /// The claims whose loss has its own warning, or is accepted.
-    reported: HashSet<(&'a Site, &'v Storage<'a>)>,
-}
+/// Returns the object of a kind that is in a workload's cluster and that satisfies a condition.
+type Find<'f, 'a> = &'f dyn Fn(&str, &dyn Fn(&Value) -> bool) -> Option<&'a Value>;
 
-/// Returns a warning for each workload that no longer finds its data after the change. The losses among `changes` have
+/// Returns a warning for each workload that may no longer find its data after the change. The losses among `changes` have
 /// their own warnings.
 pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
-    let previous = Vec::from_iter(review.old.entries.iter().map(|old| Volumes::of(review, old)));
-    let mut current = Vec::from_iter(review.new.entries.iter().map(|new| Volumes::of(review, new)));
-    for (after, position) in current.iter_mut().zip(&review.pairing.previous) {
-        let Some(before) = position.map(|position| &previous[position].mounts) else { continue };
-        // A container can stop mounting a volume that stays in the Pod.
-        let was_in_container = |new: &Mount| before.iter().any(|old| old.storage == new.storage && old.is_explicit());
-        after.mounts.retain(|new| new.is_explicit() || !was_in_container(new));
+    let previous = Volumes::of_all(review, review.old.entries, Renderings::before);
+    let current = Volumes::of_all(review, review.new.entries, Renderings::after);
+    let mut reported = HashSet::new();
+    for (old, before) in review.old.entries.iter().zip(&previous).filter(|(_, before)| !before.claims.is_empty()) {
+        let site = review.pairing.site(old.deployer);
+        let names = [old.manifest.qualified_name(), format!("Namespace/{}", old.manifest.value.namespace())];
+        if names.into_iter().flat_map(|name| changes_of(changes, site, name)).any(|change| change.loses_data) {
+            reported.extend(before.claims.iter().map(|claim| (site, claim)));
+        }
     }
-    let usage = Usage::of(review, changes, &previous, &current);
+    let mut mounted = HashSet::new();
+    for (new, after) in review.new.entries.iter().zip(&current) {
+        let mounts = after.containers.iter().flat_map(|container| &container.mounts);
+        mounted.extend(mounts.map(|mount| (&new.deployer.site, &mount.storage)));
+    }
+    let warning = |workload: &Entry, site: &Site, before: &Volumes, after: &[&Container]| {
+        let mut mounts = before.data().filter(|(_, mount)| !reported.contains(&(site, &mount.storage)));
+        let (mount, cause) = mounts.find_map(|(container, mount)| {
+            let heirs = before.heirs(container, after);
+            let causes: Option<Vec<String>> = heirs.iter().map(|heir| container.difference(mount, heir)).collect();
+            let is_unused = !mounted.contains(&(site, &mount.storage));
+            Some((mount, causes?.pop().or(is_unused.then(|| "no workload mounts it any more".to_owned()))?))
+        })?;
+        let volume = match &mount.storage {
+            Storage::Claim(_, name) => format!("claim {name}"),
+            _ => format!("previous volume {}", mount.volume),
+        };
+        let doubt = super::uncompared::unreached_suffix(workload.deployer);
+        let message = format!("its data is left behind in the {volume}, unless it has been moved: {cause}{doubt}");
+        let is_accepted = is_accepted(review.settings, workload.manifest, site);
+        let severity = if is_accepted { Severity::Note } else { Severity::Warning };
+        Some(workload.manifest.finding(Diagnostic::new(severity, "", message)))
+    };
 
     let mut findings = Vec::new();
     let mut added = Vec::new();
     for ((new, after), position) in review.new.entries.iter().zip(&current).zip(&review.pairing.previous) {
         let site = &new.deployer.site;
-        match position.map(|position| &previous[position].mounts) {
-            Some(before) => {
-                let left = before.iter().find(|old| usage.is_left(site, old, before, &after.mounts));
-                findings.extend(left.map(|mount| warning(review, new, site, mount, "it")));
-            }
-            None => added.push((new, &after.mounts[..])),
+        match position {
+            Some(_) if review.renderings.is_unknown(new) => {}
+            Some(old) => findings.extend(warning(new, site, &previous[*old], &Vec::from_iter(&after.containers))),
+            None => added.extend(after.containers.iter().map(|container| (site, container))),
         }
     }
-
     let has_additions = changes.iter().any(|change| change.action == Action::Add);
     // An orphan keeps its claims, which matters only if something replaces it.
     let ends = |change: &Change| change.action == Action::Delete || change.action == Action::Orphan && has_additions;
     // A Job has usually finished, so its removal changes no mount.
     for (position, old) in review.pairing.removed(review.old).filter(|(_, old)| old.manifest.kind() != "Job") {
-        let (site, before) = (review.pairing.site(old.deployer), &previous[position].mounts);
-        let after = replacement(old, site, before, &added);
-        let mut owned = before.iter().filter(|mount| after.is_some() || matches!(mount.storage, Storage::Claim(..)));
-        if let Some(left) = owned.find(|mount| usage.is_left(site, mount, before, after.unwrap_or_default()))
-            && changes_of(changes, site, old.manifest.qualified_name()).any(ends)
-        {
-            findings.push(warning(review, old, site, left, "any replacement"));
-        }
+        let site = review.pairing.site(old.deployer);
+        let after = Vec::from_iter(added.iter().filter(|(other, _)| *other == site).map(|(_, container)| *container));
+        let finding = warning(old, site, &previous[position], &after);
+        findings.extend(finding.filter(|_| changes_of(changes, site, old.manifest.qualified_name()).any(ends)));
     }
     findings
 }
 
-/// Returns the mounts of the added workload that most resembles a removed one. It must have its name or its namespace, and
-/// a volume at the path of a lasting one.
-fn replacement<'v>(
-    old: &Entry,
-    site: &Site,
-    before: &[Mount],
-    added: &[(&Entry, &'v [Mount<'v>])],
-) -> Option<&'v [Mount<'v>]> {
-    let candidates = added.iter().filter(|(new, _)| new.deployer.site == *site).filter_map(|&(new, after)| {
-        let pairs =
-            before.iter().filter(|it| it.is_lasting()).flat_map(|it| after.iter().map(move |other| (it, other)));
-        let pairs = Vec::from_iter(pairs.filter(|(it, other)| it.path == other.path));
-        let has_name = new.manifest.name() == old.manifest.name();
-        let is_related = has_name || new.manifest.value.namespace() == old.manifest.value.namespace();
-        let kept = pairs.iter().filter(|(it, other)| it.storage == other.storage).count();
-        (is_related && !pairs.is_empty()).then_some(((has_name, kept, pairs.len()), after))
-    });
-    candidates.max_by_key(|(likeness, _)| *likeness).map(|(_, after)| after)
+/// Returns whether an update of a workload can leave data behind, without regard to other objects.
+pub(super) fn are_moved(old: &Value, new: &Value) -> bool {
+    let [before, after] = [old, new].map(|object| Volumes::of(std::slice::from_ref(object), "", &|_, _| None));
+    before.data().any(|(container, mount)| {
+        let heirs = before.heirs(container, &Vec::from_iter(&after.containers));
+        heirs.iter().all(|heir| container.difference(mount, heir).is_some())
+    })
 }
 
 fn changes_of<'c>(changes: &'c [Change], site: &'c Site, name: String) -> impl Iterator<Item = &'c Change> {
     changes.iter().filter(move |change| change.object == name && change.cluster == site.name)
 }
 
-fn warning(review: &Review, workload: &Entry, site: &Site, mount: &Mount, subject: &str) -> Finding {
-    let volume = match &mount.storage {
-        Storage::Claim(_, name) => format!("claim {name}"),
-        _ => format!("previous volume {}", mount.volume),
-    };
-    let doubt = super::uncompared::unreached_suffix(workload.deployer);
-    let message = format!("its data is left behind in the {volume}, so {subject} starts with empty volumes{doubt}");
-    let severity =
-        if is_accepted(review.settings, workload.manifest, site) { Severity::Note } else { Severity::Warning };
-    workload.manifest.finding(Diagnostic::new(severity, "", message))
-}
-
-impl<'a, 'v> Usage<'a, 'v> {
-    fn of(review: &Review<'a>, changes: &[Change], previous: &'v [Volumes<'a>], current: &'v [Volumes<'a>]) -> Self {
-        let mut usage = Usage::default();
-        let mut used = HashSet::new();
-        for (old, before) in review.old.entries.iter().zip(previous) {
-            let site = review.pairing.site(old.deployer);
-            used.extend(before.mounts.iter().map(|mount| (site, &mount.storage)));
-            for (claim, _) in &before.defined {
-                let names = [old.manifest.qualified_name(), format!("Namespace/{}", old.manifest.value.namespace())];
-                let mut listed = names.into_iter().flat_map(|name| changes_of(changes, site, name));
-                if listed.any(|change| change.loses_data) || is_accepted(review.settings, old.manifest, site) {
-                    usage.reported.insert((site, claim));
-                }
-            }
+impl Container {
+    /// Returns why another container is not proven to find the data of one of this container's mounts.
+    fn difference(&self, mount: &Mount, heir: &Container) -> Option<String> {
+        let is_inside = |path: &&PathBuf| self.mount_at(path).is_some_and(|shown| shown.path == mount.path);
+        let covering = heir.mounts.iter().filter(|new| new.is_writable).map(|new| &new.path).filter(is_inside);
+        if let Some(path) = covering.chain([&mount.path]).find(|path| self.content(path) != heir.content(path)) {
+            return Some(format!("{} shows other content", path.display()));
         }
-        for (new, after) in review.new.entries.iter().zip(current) {
-            let site = &new.deployer.site;
-            usage.mounted.extend(after.mounts.iter().map(|mount| (site, &mount.storage)));
-            let filled = after.defined.iter().filter(|(_, declaration)| has_content(declaration));
-            usage.restored.extend(filled.map(|(claim, _)| (site, claim)).filter(|key| !used.contains(key)));
+        if heir.mount_at(&mount.path).is_some_and(|new| new.placement != mount.placement) {
+            return Some("each node has its own copy, and the Pod may run on another node".to_owned());
         }
-        usage
+        let [before, after] = [self, heir].map(|it| BTreeSet::from_iter(it.named_paths.iter().filter(is_inside)));
+        // A program that has no such setting uses its default.
+        let is_kept = if before.is_empty() { after.is_empty() } else { before.is_subset(&after) };
+        (!is_kept).then(|| format!("the container's settings name other paths in {}", mount.path.display()))
     }
 
-    /// Returns whether a path that showed the data of `old` shows something else now, other than a restored claim. `before`
-    /// and `after` are all mounts of the workload.
-    fn is_left(&self, site: &Site, old: &Mount, before: &[Mount], after: &[Mount]) -> bool {
-        if !old.is_lasting() || self.reported.contains(&(site, &old.storage)) {
-            return false;
+    fn mount_at(&self, path: &Path) -> Option<&Mount> {
+        self.mounts.iter().filter(|mount| path.starts_with(&mount.path)).max_by_key(|mount| &mount.path)
+    }
+
+    /// Returns the storage and its directory that appear at a path.
+    fn content(&self, path: &Path) -> Option<(&Storage, PathBuf)> {
+        let mount = self.mount_at(path)?;
+        Some((&mount.storage, Path::new("/").join(&mount.sub_path).join(path.strip_prefix(&mount.path).ok()?)))
+    }
+}
+
+impl Volumes {
+    /// Returns the mounts in which containers can store data.
+    fn data(&self) -> impl Iterator<Item = (&Container, &Mount)> {
+        let mounts = self.containers.iter().flat_map(|it| it.mounts.iter().map(move |mount| (it, mount)));
+        mounts.filter(|(_, mount)| mount.is_writable && mount.storage != Storage::Scratch)
+    }
+
+    /// Returns the current version of a container, or else the added containers, any of which may replace it.
+    fn heirs<'c>(&self, container: &Container, after: &[&'c Container]) -> Vec<&'c Container> {
+        match after.iter().find(|new| new.name == container.name) {
+            Some(new) => vec![new],
+            None => after.iter().copied().filter(|new| self.containers.iter().all(|it| it.name != new.name)).collect(),
         }
-        let has = |mounts: &[Mount], container: &str| mounts.iter().any(|mount| mount.container == container);
-        // An added container may be a renamed one.
-        let is_successor =
-            |new: &&Mount| new.container == old.container || !has(after, old.container) && !has(before, new.container);
-        let before = Vec::from_iter(before.iter().filter(|mount| mount.container == old.container));
-        let after = Vec::from_iter(after.iter().filter(is_successor));
-        let is_gained = |new: &&Mount| new.is_lasting() && before.iter().all(|it| it.path != new.path);
-        let is_lost_at = |path: &Path| match innermost(&after, path) {
-            Some(new) if new.storage == old.storage => new.directory(path) != old.directory(path),
-            Some(new) => !self.restored.contains(&(site, &new.storage)),
-            // A container can give up a volume that is still in use, unless it expects the data elsewhere.
-            None => !self.mounted.contains(&(site, &old.storage)) || old.is_explicit() && after.iter().any(is_gained),
+    }
+
+    /// Returns the volumes of each entry of a revision.
+    fn of_all<'a>(
+        review: &Review<'a>,
+        all: &[Entry],
+        render: fn(&Renderings<'a>, &Entry) -> Option<Vec<Value>>,
+    ) -> Vec<Self> {
+        const KINDS: [&str; 3] = ["ConfigMap", "PersistentVolume", "PersistentVolumeClaim"];
+        let inputs = Vec::from_iter(all.iter().filter(|it| KINDS.contains(&it.manifest.kind())));
+        let of_entry = |entry: &Entry| {
+            let site = &entry.deployer.site;
+            let objects = match review.renderings.is_affected(entry) {
+                true => Cow::Owned(render(review.renderings, entry).unwrap_or_default()),
+                false => Cow::Borrowed(std::slice::from_ref(&entry.manifest.value)),
+            };
+            let find = |kind: &str, is_wanted: &dyn Fn(&Value) -> bool| {
+                let found = inputs.iter().filter(|it| it.manifest.kind() == kind && is_wanted(&it.manifest.value));
+                let visible = found.filter(|it| shares_objects(site, &it.deployer.site));
+                let closest = visible.max_by_key(|it| it.deployer.site == *site).map(|it| &it.manifest.value);
+                objects.iter().find(|it| type_of(it).2 == kind && is_wanted(it)).or(closest)
+            };
+            Volumes::of(&objects, &review.settings.options.namespace, &find)
         };
-        let covering = after.iter().filter(|new| new.storage != Storage::Provided).map(|new| new.path);
-        let covering = covering.filter(|path| innermost(&before, path).is_some_and(|shown| shown.path == old.path));
-        covering.chain([old.path]).any(is_lost_at)
-    }
-}
-
-/// Returns the mount that a container sees at a path.
-fn innermost<'v, 'a>(mounts: &[&'v Mount<'a>], path: &Path) -> Option<&'v Mount<'a>> {
-    mounts.iter().copied().filter(|mount| path.starts_with(mount.path)).max_by_key(|mount| mount.path)
-}
-
-impl Mount<'_> {
-    fn is_lasting(&self) -> bool {
-        matches!(self.storage, Storage::Claim(..) | Storage::Inline(_))
+        all.iter().map(of_entry).collect()
     }
 
-    fn is_explicit(&self) -> bool {
-        !self.container.is_empty()
-    }
-
-    /// Returns the directory of the volume that appears at a path of the container.
-    fn directory(&self, path: &Path) -> PathBuf {
-        Path::new("/").join(self.sub_path).join(path.strip_prefix(self.path).unwrap_or(path))
-    }
-}
-
-impl<'a> Volumes<'a> {
-    fn of(review: &Review<'a>, entry: &Entry<'a>) -> Self {
+    /// Returns the volumes of some objects. `namespace` is that of the objects that specify none.
+    fn of(objects: &[Value], namespace: &str, find: Find) -> Self {
         let mut found = Volumes::default();
-        let object = &entry.manifest.value;
-        let claim = |name: &str| Storage::Claim(review.identity(entry)[2], name.to_owned());
-        if entry.manifest.kind() == "PersistentVolumeClaim" {
-            found.defined.push((claim(object.name()), object));
-        }
-        let Some(pod) = pod_spec_path(object).and_then(|path| object.at(path)) else { return found };
-        let mut contents = Vec::new();
-        for template in list(object, &["spec", "volumeClaimTemplates"]) {
-            let ordinal = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
-            let first = claim(&format!("{}-{}-{ordinal}", template.name(), object.name()));
-            contents.push((template.name(), first.clone()));
-            found.defined.push((first, template));
-        }
-        for volume in list(pod, &["volumes"]) {
-            let name = given(volume, &["persistentVolumeClaim", "claimName"]);
-            contents.push((text(volume, &["name"]), name.map_or_else(|| inline_storage(volume), claim)));
-        }
-        let sidecars = list(pod, &["initContainers"]).iter().filter(|init| text(init, &["restartPolicy"]) == "Always");
-        for container in list(pod, &["containers"]).iter().chain(sidecars) {
-            for mount in list(container, &["volumeMounts"]).iter().chain(list(container, &["volumeDevices"])) {
-                let volume = text(mount, &["name"]);
-                let storage = match contents.iter().find(|(name, _)| *name == volume) {
-                    Some((_, Storage::Inline(_))) if is_true(mount, &["readOnly"]) => Storage::Provided,
-                    Some((_, storage)) => storage.clone(),
-                    None => Storage::Provided,
+        for object in objects {
+            let own = given(object, &["metadata", "namespace"]).unwrap_or(namespace);
+            if type_of(object).2 == "PersistentVolumeClaim" {
+                found.claims.push(Storage::Claim(own.to_owned(), object.name().to_owned()));
+            }
+            let Some(pod) = pod_spec_path(object).and_then(|path| object.at(path)) else { continue };
+            let named = |kind: &str, name: &str| {
+                find(kind, &|it| it.name() == name && given(it, &["metadata", "namespace"]).unwrap_or(namespace) == own)
+            };
+            let is_on_node =
+                |claim: &Value| find("PersistentVolume", &|volume| may_bind_host_path(claim, volume)).is_some();
+            let mut volumes = Vec::new();
+            for template in list(object, &["spec", "volumeClaimTemplates"]) {
+                let ordinal = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
+                let first = Storage::Claim(own.to_owned(), format!("{}-{}-{ordinal}", template.name(), object.name()));
+                volumes.push(Mount::unused(template.name(), first.clone(), is_on_node(template).then_some(pod)));
+                found.claims.push(first);
+            }
+            for volume in list(pod, &["volumes"]) {
+                let (storage, is_local) = match given(volume, &["persistentVolumeClaim", "claimName"]) {
+                    Some(name) => (
+                        Storage::Claim(own.to_owned(), name.to_owned()),
+                        named("PersistentVolumeClaim", name).is_some_and(is_on_node),
+                    ),
+                    None => (inline_storage(volume), volume.get("hostPath").is_some()),
                 };
-                let path = Path::new(given(mount, &["mountPath"]).unwrap_or(text(mount, &["devicePath"])));
-                let sub_path = given(mount, &["subPath"]).unwrap_or(text(mount, &["subPathExpr"]));
-                found.mounts.push(Mount { container: text(container, &["name"]), volume, path, storage, sub_path });
+                volumes.push(Mount::unused(text(volume, &["name"]), storage, is_local.then_some(pod)));
             }
-        }
-        for (volume, storage) in contents {
-            if matches!(storage, Storage::Claim(..)) && found.mounts.iter().all(|mount| mount.storage != storage) {
-                found.mounts.push(Mount { container: "", volume, path: Path::new(volume), storage, sub_path: "" });
-            }
+            found.containers.extend(containers(object.name(), pod, volumes, |name| named("ConfigMap", name)));
         }
         found
     }
 }
 
+impl Mount {
+    /// Returns a volume that no container mounts. `local_to` is the spec of its Pod, if each node has its own content.
+    fn unused(volume: &str, storage: Storage, local_to: Option<&Value>) -> Self {
+        Mount {
+            volume: volume.to_owned(),
+            path: volume.into(),
+            sub_path: String::new(),
+            is_writable: storage != Storage::Provided,
+            storage,
+            placement: local_to.map(|pod| ["nodeName", "nodeSelector", "affinity"].map(|key| pod.get(key).cloned())),
+        }
+    }
+}
+
+/// Returns the containers of a Pod that has some volumes. `config_map` finds a ConfigMap by its name.
+fn containers<'a>(
+    workload: &str,
+    pod: &'a Value,
+    mut volumes: Vec<Mount>,
+    config_map: impl Fn(&str) -> Option<&'a Value>,
+) -> Vec<Container> {
+    let mut found = Vec::new();
+    let sidecars = list(pod, &["initContainers"]).iter().filter(|init| text(init, &["restartPolicy"]) == "Always");
+    for container in list(pod, &["containers"]).iter().chain(sidecars) {
+        let mut mounts = Vec::new();
+        for mount in list(container, &["volumeMounts"]).iter().chain(list(container, &["volumeDevices"])) {
+            let Some(volume) = volumes.iter().find(|it| it.volume == text(mount, &["name"])) else { continue };
+            mounts.push(Mount {
+                path: given(mount, &["mountPath"]).unwrap_or(text(mount, &["devicePath"])).into(),
+                sub_path: given(mount, &["subPath"])
+                    .map_or_else(|| expand(text(mount, &["subPathExpr"]), container), str::to_owned),
+                is_writable: volume.is_writable && !is_true(mount, &["readOnly"]),
+                ..volume.clone()
+            });
+        }
+        let mut settings = Vec::new();
+        if mounts.iter().any(|mount| mount.storage != Storage::Provided) {
+            let is_mounted = |volume: &&Value| mounts.iter().any(|mount| mount.volume == text(volume, &["name"]));
+            let users = list(pod, &["volumes"]).iter().filter(is_mounted).chain([container]);
+            let inputs =
+                users.flat_map(|user| references::inputs("", user, "")).filter(|it| it.target[0] == "ConfigMap");
+            settings.extend(inputs.filter_map(|input| config_map(input.target[2])?.get("data")));
+            settings.extend(["command", "args", "env", "workingDir"].iter().filter_map(|key| container.get(key)));
+        }
+        let named_paths = settings.into_iter().flat_map(paths_in).collect();
+        found.push(Container { name: [workload, text(container, &["name"])].map(str::to_owned), mounts, named_paths });
+    }
+    let is_mounted = |volume: &Mount| found.iter().flat_map(|it| &it.mounts).any(|it| it.storage == volume.storage);
+    volumes.retain(|volume| matches!(volume.storage, Storage::Claim(..)) && !is_mounted(volume));
+    let name = [workload.to_owned(), String::new()];
+    found.extend((!volumes.is_empty()).then(|| Container { name, mounts: volumes, named_paths: BTreeSet::new() }));
+    found
+}
+
+/// Replaces the variables in a text with their definitions.
+fn expand(expression: &str, container: &Value) -> String {
+    list(container, &["env"]).iter().rev().fold(expression.to_owned(), |expanded, variable| {
+        let definition =
+            variable.get("valueFrom").map_or_else(|| text(variable, &["value"]).to_owned(), json::to_string);
+        expanded.replacen(&format!("$({})", text(variable, &["name"])), &definition, 1)
+    })
+}
+
+/// Returns the absolute paths in the strings of a value.
+fn paths_in(value: &Value) -> impl Iterator<Item = PathBuf> {
+    let strings = nodes(value, |_, _| false).filter_map(|(_, node)| node.as_str());
+    let words = strings.flat_map(|string| string.split(|c: char| !c.is_alphanumeric() && !"/._-".contains(c)));
+    // Two slashes start the host of a URL, and three start its path.
+    words.map(|word| word.strip_prefix("//").unwrap_or(word)).filter(|word| word.starts_with('/')).map(PathBuf::from)
+}
+
+/// Returns whether a claim can bind a PersistentVolume that is a directory of any node that runs the Pod.
+fn may_bind_host_path(claim: &Value, volume: &Value) -> bool {
+    let [class, wanted] = [volume, claim].map(|object| text(object, &["spec", "storageClassName"]));
+    volume.at(&["spec", "hostPath"]).is_some()
+        && volume.at(&["spec", "nodeAffinity"]).is_none()
+        && given(claim, &["spec", "volumeName"]).map_or(class == wanted, |name| name == volume.name())
+}
+
 /// Returns the storage of a volume that names no claim. Any type that is not known here may hold data.
-fn inline_storage(volume: &Value) -> Storage<'_> {
+fn inline_storage(volume: &Value) -> Storage {
     let host_path = Path::new(text(volume, &["hostPath", "path"]));
-    let is_of_system = SYSTEM_DIRECTORIES.iter().any(|directory| host_path.starts_with(directory));
+    let is_of_system = SYSTEM_PATHS.iter().any(|path| host_path.starts_with(path));
     match entries(volume, &[]).find(|(_, source)| source.as_object().is_some()) {
         None | Some(("emptyDir" | "ephemeral", _)) => Storage::Scratch,
         Some((key, source)) if DERIVED_TYPES.contains(&key) || is_of_system || is_true(source, &["readOnly"]) => {
@@ -259,23 +332,8 @@ fn inline_storage(volume: &Value) -> Storage<'_> {
         }
         Some((_, source)) => {
             let fields = entries(source, &[]).filter(|(key, _)| !["readOnly", "type"].contains(key));
-            Storage::Inline(
-                fields
-                    .flat_map(|(key, value)| field::leaves(key, value))
-                    .map(|(name, value)| (name, json::to_string(value)))
-                    .collect(),
-            )
+            let leaves = fields.flat_map(|(key, value)| field::leaves(key, value));
+            Storage::Inline(leaves.map(|(name, value)| (name, json::to_string(value))).collect())
         }
     }
-}
-
-/// Returns whether a field of a workload selects the data that a container sees. The path has no indexes.
-pub(super) fn selects_data(field: &str) -> bool {
-    [".claimName", ".hostPath.path", ".nfs.path", ".subPath"].iter().any(|ending| field.ends_with(ending))
-}
-
-/// Returns whether a claim selects an existing volume, or copies its content from somewhere.
-fn has_content(claim: &Value) -> bool {
-    let is_set = |key: &str| claim.at(&["spec", key]).is_some_and(|value| !value.is_null());
-    ["volumeName", "selector", "dataSource", "dataSourceRef"].into_iter().any(is_set)
 }

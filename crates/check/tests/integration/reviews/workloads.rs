@@ -25,7 +25,7 @@ fn a_renamed_stateful_set_leaves_its_claims_behind() {
         (renamed.clone(), true),
         (old.replace("name: db", "name: db, namespace: other"), true),
         (old.replace("name: d}", "name: e}"), true),
-        (format!("{renamed}---\n{restored}"), false),
+        (format!("{renamed}---\n{restored}"), true),
         (format!("{renamed}---\n{old}"), false),
         (old.replace("image: db", "image: next"), false),
         (renamed.replace("name: orders", "name: orders, namespace: other"), true),
@@ -53,7 +53,7 @@ fn a_renamed_claim_is_empty_even_if_nothing_is_pruned() {
     expect(&edit(APPLICATION, &old, &scratch.replace("emptyDir: {}", "hostPath: {path: /a}")), LEFT, true);
     expect(&edit(APPLICATION, &old, &format!("{CLAIM}---\n{JOB}")), LEFT, true);
     let restored = new.replace("spec: {access", "spec: {volumeName: v, access");
-    expect(&edit(&APPLICATION.replace("true", "false"), &old, &restored), LEFT, false);
+    expect(&edit(&APPLICATION.replace("true", "false"), &old, &restored), LEFT, true);
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn a_backup_does_not_hide_the_switch_to_an_empty_claim() {
     let old = format!("{others}{}", mounting_job("migrate", "data"));
     let new = format!("{others}{}---\n{}", mounting_job("migrate", "fast"), CLAIM.replace(": data", ": fast"));
     expect(&edit(APPLICATION, &old, &new), LEFT, true);
-    expect(&edit(APPLICATION, &old, &format!("{others}{JOB}")), LEFT, false);
+    expect(&edit(APPLICATION, &old, &format!("{others}{JOB}")), LEFT, true);
 }
 
 #[test]
@@ -221,6 +221,7 @@ fn any_lasting_volume_can_be_left_behind() {
         ("nfs: {server: a, path: /db}", "nfs: {path: /db, server: a}", false),
         ("nfs: {server: a, path: /db, readOnly: true}", "emptyDir: {}", false),
         ("hostPath: {path: /srv/db}", "hostPath: {path: /srv/db, type: Directory}", false),
+        ("hostPath: {path: /etc/pihole}", "hostPath: {path: /srv/pihole}", true),
         ("hostPath: {path: /dev/dri}", "emptyDir: {}", false),
         ("csi: {driver: smb.example}", "emptyDir: {}", true),
         ("configMap: {name: a}", "emptyDir: {}", false),
@@ -236,10 +237,10 @@ fn an_existing_claim_is_not_known_to_have_the_same_data() {
     let plain = CLAIM.replace(": data", ": other");
     let restored = plain.replace("spec: {", "spec: {volumeName: v, ");
     let taken = format!("{restored}---\n{}", mounting_job("owner", "other"));
-    for (others, is_left) in [(plain, true), (restored, false), (taken, true)] {
+    for others in [plain, restored, taken] {
         let [old, new] =
             ["data", "other"].map(|claim| format!("{CLAIM}---\n{others}---\n{}", mounting_job("a", claim)));
-        expect(&edit(APPLICATION, &old, &new), LEFT, is_left);
+        expect(&edit(APPLICATION, &old, &new), LEFT, true);
     }
 }
 
@@ -256,23 +257,11 @@ fn each_container_has_its_own_paths() {
         ("{name: v, mountPath: /v}, {name: v, mountPath: /v/db, subPath: db}", false),
         ("{name: v, mountPath: /v}, {name: c, mountPath: /v/settings}", false),
         ("{name: v, mountPath: /v}, {name: t, mountPath: /var}", false),
-        ("", false),
+        ("", true),
     ] {
         expect(&edit(APPLICATION, &old, &old.replace("{name: v, mountPath: /v}", mounts)), LEFT, is_left);
     }
     expect(&edit(APPLICATION, &old, &old.replace("name: a,", "name: renamed,")), LEFT, false);
-}
-
-#[test]
-fn a_restored_claim_replaces_only_the_storage_at_its_path() {
-    let restored = CLAIM.replace(": data", ": movies").replace("spec: {", "spec: {volumeName: v, ");
-    let old = mounting_job("migrate", "data");
-    let beside = mounting_job("migrate", "movies").replace("/v}", "/movies}, {name: t, mountPath: /v}");
-    let beside = beside.replace("volumes: [", "volumes: [{name: t, emptyDir: {}}, ");
-    expect(&edit(APPLICATION, &old, &format!("{restored}---\n{beside}")), LEFT, true);
-    let renamed = database().replace("name: db", "name: orders");
-    let new = format!("{renamed}---\n{restored}---\n{}", mounting_job("media", "movies"));
-    expect(&edit(APPLICATION, &database(), &new), LEFT, true);
 }
 
 #[test]
@@ -282,7 +271,137 @@ fn a_renamed_workload_can_leave_a_host_path_behind() {
         let spec = format!("{{containers: [{container}], volumes: [{{name: v, hostPath: {{path: {path}}}}}]}}");
         format!("{{apiVersion: v1, kind: Pod, metadata: {{name: {name}}}, spec: {spec}}}")
     };
-    for (new, is_left) in [(pod("b", "/srv/b"), true), (pod("b", "/srv/a"), false), (CONFIG_MAP.to_owned(), false)] {
+    for (new, is_left) in [(pod("b", "/srv/b"), true), (pod("b", "/srv/a"), false), (CONFIG_MAP.to_owned(), true)] {
         expect(&edit(APPLICATION, &pod("a", "/srv/a"), &new), LEFT, is_left);
+    }
+}
+
+const CLAIM_VOLUME: &str = "persistentVolumeClaim: {claimName: data}";
+
+/// Returns a Deployment that mounts a volume at `/data`, with further fields of its container and of its Pod.
+fn deployment(volume: &str, container: &str, pod: &str) -> String {
+    format!(
+        "apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: db}}
+spec:
+  selector: {{matchLabels: {{a: b}}}}
+  template:
+    metadata: {{labels: {{a: b}}}}
+    spec:
+      containers: [{{name: a, image: db, volumeMounts: [{{name: v, mountPath: /data}}], {container}}}]
+      volumes: [{{name: v, {volume}}}]
+      {pod}
+"
+    )
+}
+
+#[test]
+fn the_settings_of_a_container_select_its_data() {
+    for (old, new, is_left) in [
+        ("env: [{name: PGDATA, value: /data/pg}]", "env: [{name: PGDATA, value: /pg}]", true),
+        ("env: [{name: PGDATA, value: /data/pg}]", "", true),
+        ("", "env: [{name: PGDATA, value: /data/pg}]", true),
+        ("args: [--path=/data]", "args: [--path=/database]", true),
+        ("args: ['sqlite:///data/a.db']", "args: ['sqlite:///data/b.db']", true),
+        ("args: [--path=/data]", "env: [{name: DIRECTORY, value: /data/}]", false),
+        ("args: [--path=/data]", "args: [--path=/data, --log=/data/log]", false),
+        ("args: ['http://data/a', /etc/a]", "args: ['http://data/b', /etc/b]", false),
+    ] {
+        let [old, new] = [old, new].map(|container| deployment(CLAIM_VOLUME, container, ""));
+        expect(&edit(APPLICATION, &old, &new), LEFT, is_left);
+    }
+}
+
+#[test]
+fn a_config_map_can_select_the_data() {
+    let from_environment = deployment(CLAIM_VOLUME, "envFrom: [{configMapRef: {name: settings}}]", "");
+    let from_file = deployment(&format!("{CLAIM_VOLUME}}}, {{name: c, configMap: {{name: settings}}"), "", "")
+        .replace("volumeMounts: [", "volumeMounts: [{name: c, mountPath: /etc/db}, ");
+    for workload in [from_environment, from_file] {
+        let old = format!("{workload}---\n{CONFIG_MAP}data: {{a: dir /data/db, b: slow}}");
+        expect(&edit(APPLICATION, &old, &old.replace("/data/db", "/db")), LEFT, true);
+        expect(&edit(APPLICATION, &old, &old.replace("slow", "fast")), LEFT, false);
+    }
+}
+
+#[test]
+fn a_variable_can_select_the_directory_of_a_volume() {
+    let old = deployment(CLAIM_VOLUME, "env: [{name: SITE, value: paris}, {name: MODE, value: slow}]", "")
+        .replace("/data}", "/data, subPathExpr: $(SITE)}");
+    expect(&edit(APPLICATION, &old, &old.replace("paris", "rome")), LEFT, true);
+    expect(&edit(APPLICATION, &old, &old.replace("slow", "fast")), LEFT, false);
+}
+
+#[test]
+fn a_host_path_stays_on_its_node() {
+    let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, spec: {hostPath: {path: /srv}}}";
+    let bound = format!("{CLAIM}---\n{volume}\n");
+    let affinity = "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution:
+        {nodeSelectorTerms: [{matchExpressions: [{key: one, operator: Exists}]}]}}}";
+    for (source, others, is_left) in [
+        ("hostPath: {path: /srv}", CLAIM, true),
+        ("hostPath: {path: /dev/dri}", CLAIM, false),
+        (CLAIM_VOLUME, &bound, true),
+        (CLAIM_VOLUME, CLAIM, false),
+    ] {
+        for placement in ["nodeName: one", "nodeSelector: {host: one}", affinity] {
+            let old = format!("{others}---\n{}", deployment(source, "", placement));
+            expect(&edit(APPLICATION, &old, &old.replace("one", "two")), LEFT, is_left);
+        }
+    }
+}
+
+#[test]
+fn a_replacement_must_find_the_data_although_a_backup_does() {
+    let backup = format!("{CLAIM}---\n{}---\n", mounting_job("backup", "data"));
+    let old = deployment(CLAIM_VOLUME, "", "");
+    let renamed = old.replace("name: db", "name: orders");
+    for (new, is_left) in [(&*renamed, false), (&renamed.replace("/data", "/date"), true), (CONFIG_MAP, false)] {
+        expect(&edit(APPLICATION, &format!("{backup}{old}"), &format!("{backup}{new}")), LEFT, is_left);
+    }
+}
+
+#[test]
+fn a_reader_leaves_no_data_behind() {
+    let old = deployment(CLAIM_VOLUME, "", "").replace("/data}", "/data, readOnly: true}");
+    expect(&edit(APPLICATION, &old, &old.replace("/data", "/source")), LEFT, false);
+}
+
+#[test]
+fn a_component_can_leave_its_claim_behind() {
+    let old = "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: a}, spec: {components: [{name: db,
+        type: webservice, properties: {image: one, volumeMounts: {pvc: [{name: v, claimName: data, mountPath: /v}]}}}]}}";
+    expect(&edit(APPLICATION, old, &old.replace(": data", ": other")), LEFT, true);
+    expect(&edit(APPLICATION, old, &old.replace("image: one", "image: two")), LEFT, false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_encrypted_value_can_select_the_data() {
+    for (workload, is_unknown) in [
+        (deployment("nfs: {server: '${V}', path: /db}", "", ""), true),
+        (deployment("hostPath: {path: /srv}", "", "nodeName: ${V}"), true),
+        (deployment(CLAIM_VOLUME, "args: ['/data/${V}']", ""), true),
+        (deployment(CLAIM_VOLUME, "args: ['${V}']", "nodeName: ${V}"), false),
+    ] {
+        let report = review(&with_variables(&workload), &[("apps/vars.yaml", &VARIABLES.replace("used", "new"))]);
+        expect(&report, "not compared: Deployment", is_unknown);
+    }
+}
+
+#[test]
+fn an_unchanged_object_can_be_accepted() {
+    let workload = deployment(CLAIM_VOLUME, "envFrom: [{configMapRef: {name: settings}}]", "");
+    let roots = ["/data/a", "/data/b"].map(|path| {
+        let objects = format!("{workload}---\n{CLAIM}---\n{CONFIG_MAP}data: {{PGDATA: {path}}}");
+        repository(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &objects)])
+    });
+    let [old, new] = roots.each_ref().map(|root| read_repository(&sources(root.path())));
+    for (name, severity) in [("Deployment/default/db", "note"), ("Deployment/default/bd", "warning")] {
+        let settings = Settings { reviews: true, accepted: vec![name.to_owned()], ..Settings::default() };
+        let report = run(&new, Some(&old), &settings).unwrap().json(&new.coverage);
+        assert_eq!(severities(&report, LEFT), [severity], "{report}");
+        expect(&report, "no change is named", severity == "warning");
     }
 }
