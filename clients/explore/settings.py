@@ -72,8 +72,8 @@ def reconcile(database: Json) -> None:
         template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
-    if "lacks-account" in BUGS:
-        pod = {"serviceAccountName": "missing", "containers": [{"name": "db", "image": "db"}]}
+    if "unschedulable" in BUGS:
+        pod = {"nodeSelector": {"pool": "missing"}, "containers": [{"name": "db", "image": "db"}]}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
     if "leaks" in BUGS and data["replicas"] == "2":

@@ -211,7 +211,7 @@ def test_an_error_is_reported_in_every_format(work: Path) -> None:
 
 def test_a_replay_has_no_result_if_the_work_is_gone(work: Path) -> None:
     expect(explore(work, 2, f"--replay={FIXTURE}", "--operator=./settings.py").stderr, "no longer writes secrets")
-    result = explore(work, 2, f"--replay={SECOND_FIXTURE}", "--operator=./databases.py")
+    result = explore(work, 2, f"--replay={SECOND_FIXTURE}", "--operator=./databases.py", "--upgrade-from=./databases.py")
     expect(result.stderr, "0 objects of kind ConfigMap")
 
 
@@ -493,8 +493,8 @@ def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
 
 
 def test_a_workload_without_a_ready_pod_is_no_result(work: Path) -> None:
-    expect(undisturbed(work, 2, "lacks-account", "small.yaml").stderr, "Deployment default/db never had a ready Pod")
-    undisturbed(work, 0, "lacks-account", "small.yaml", accept=["never-ready"])
+    expect(undisturbed(work, 2, "unschedulable", "small.yaml").stderr, "Deployment default/db never had a ready Pod")
+    undisturbed(work, 0, "unschedulable", "small.yaml", accept=["never-ready"])
 
 
 def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:

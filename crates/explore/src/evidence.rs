@@ -4,7 +4,7 @@ use crate::checks::Strictness;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
 use crate::state::{Change, Checkpoint, Fields, Id, Object, Readiness, Symptom, is_within, text};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Parts of the names of the conditions and fields that report a problem if they are set.
@@ -14,6 +14,18 @@ const GOALS: [&str; 6] = ["ready", "available", "reconciled", "synced", "succe",
 /// Parts of the names and values that show only that the operator has seen an object.
 const ATTEMPTS: [&str; 8] =
     ["observedgeneration", "progress", "reconciling", "pending", "paused", "suspended", "attempt", "retr"];
+
+/// The ends of the paths by which a Pod template refers to an object that its Pods need, with the object's kind.
+const REFERENCES: [(&str, &str); 8] = [
+    (".serviceAccountName", "ServiceAccount"),
+    (".secret.secretName", "Secret"),
+    (".secret.name", "Secret"),
+    (".secretRef.name", "Secret"),
+    (".secretKeyRef.name", "Secret"),
+    (".configMap.name", "ConfigMap"),
+    (".configMapRef.name", "ConfigMap"),
+    (".configMapKeyRef.name", "ConfigMap"),
+];
 
 /// The message of one field of a status, in ascending order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +64,26 @@ pub(crate) fn never_started(states: &[Checkpoint]) -> BTreeSet<&Id> {
     let with = |paths| BTreeSet::from_iter(workloads().filter(|it| count(it, paths) > 0).map(|it| &it.id));
     &with([".spec.replicas", ".status.desiredNumberScheduled"])
         - &with([".status.readyReplicas", ".status.numberReady"])
+}
+
+/// Returns the workloads that need an object which exists after no step, each with that object. Simulated Pods start
+/// without it, which lets the exploration continue if another product would create it.
+pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Id)> {
+    let objects = || states.iter().flat_map(|state| &state.objects);
+    let mut references = BTreeSet::new();
+    for workload in objects().filter(|object| object.id.is_workload()) {
+        for (path, name) in workload.fields.iter().filter(|(path, _)| is_within(path, ".spec.template.spec")) {
+            let Some((_, kind)) = REFERENCES.iter().find(|(end, _)| path.ends_with(end)) else { continue };
+            let optional =
+                path.rsplit_once('.').and_then(|(parent, _)| workload.fields.get(&format!("{parent}.optional")));
+            if optional != Some(&Value::Bool(true)) {
+                let metadata = json!({"namespace": workload.id.namespace, "name": name});
+                references.insert((&workload.id, Id::of(&json!({"kind": kind, "metadata": metadata}))));
+            }
+        }
+    }
+    references.retain(|(_, needed)| !objects().any(|object| needed.stands_for(&object.id)));
+    references
 }
 
 /// Returns whether a later reconciliation could repair a difference, and may wait for a resource that is ready in none
@@ -197,7 +229,6 @@ fn mentions(text: &str, parts: &[&str]) -> bool {
 mod tests {
     use super::*;
     use crate::state::Rules;
-    use serde_json::json;
 
     #[test]
     fn only_a_new_problem_of_its_owner_halts_an_object() {
@@ -283,6 +314,33 @@ mod tests {
                 Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }
             }));
             assert_eq!(never_started(&states).len(), expected, "{kind} {versions:?}");
+        }
+    }
+
+    #[test]
+    fn a_reference_is_missing_unless_it_is_optional_or_exists() {
+        let volume = |secret| json!({"volumes": [{"name": "tls", "secret": secret}]});
+        for (pod, expected) in [
+            (json!({"serviceAccountName": "db"}), "ServiceAccount shop/db"),
+            (
+                json!({"containers": [{"name": "a", "envFrom": [{"configMapRef": {"name": "db"}}]}]}),
+                "ConfigMap shop/db",
+            ),
+            (volume(json!({"secretName": "other"})), "Secret shop/other"),
+            (volume(json!({"secretName": "other", "optional": true})), ""),
+            (volume(json!({"secretName": "db"})), ""),
+        ] {
+            let metadata = json!({"namespace": "shop", "name": "db"});
+            let objects = [
+                json!({"kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}}),
+                json!({"kind": "Secret", "metadata": metadata}),
+            ];
+            let states = objects.map(|object| Checkpoint {
+                objects: vec![Rules::default().reduce(object).unwrap().into()],
+                ..Checkpoint::default()
+            });
+            let missing: String = missing_references(&states).iter().map(|(_, id)| id.to_string()).collect();
+            assert_eq!(missing, expected, "{pod}");
         }
     }
 

@@ -125,7 +125,7 @@ impl Search<'_> {
         }
         let written: BTreeSet<_> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
         for id in &evidence::never_started(&run.checkpoints) & &written {
-            let remedy = "check that its ServiceAccount, claims and nodes exist, and pass any missing one with --setup";
+            let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
             self.doubt(Some(Limit::NeverReady), format!("{id} never had a ready Pod; {remedy}"));
         }
     }
@@ -166,6 +166,12 @@ impl Search<'_> {
         }
         for (id, path) in run.checkpoints.last().into_iter().flat_map(evidence::problems) {
             hints.insert(format!("{id} reports a problem in {} after the last step", &path[1..]));
+        }
+        let written: BTreeSet<_> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
+        for (workload, needed) in evidence::missing_references(&run.checkpoints) {
+            if written.contains(workload) && !self.runner.rules.ignore.iter().any(|ignore| ignore.selects(&needed)) {
+                hints.insert(format!("{workload} needs {needed}, which never exists, so real Pods would not start"));
+            }
         }
         let compared: BTreeSet<_> =
             run.checkpoints.iter().flat_map(|state| state.mentioned()).map(|it| &it.id).collect();
