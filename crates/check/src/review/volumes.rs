@@ -40,8 +40,8 @@ struct Mount {
     storage: Storage,
     sub_path: String,
     is_writable: bool,
-    /// The fields that select the Pod's node, if each node has its own content.
-    placement: Option<[Option<Value>; 3]>,
+    /// Whether each node has its own content.
+    is_on_node: bool,
 }
 
 /// A container that runs as long as its Pod. A webhook or an operator may mount a claim that no such container names, so
@@ -52,6 +52,8 @@ struct Container {
     mounts: Vec<Mount>,
     /// The paths in its command, its arguments, its environment and its ConfigMaps, such as the value of `PGDATA`.
     named_paths: BTreeSet<PathBuf>,
+    /// The fields that select the node of its Pod.
+    placement: [Option<Value>; 3],
 }
 
 /// The storage of one entry. That of a KubeVela Application is in the objects that it renders.
@@ -145,7 +147,7 @@ impl Container {
         if let Some(path) = covering.chain([&mount.path]).find(|path| self.content(path) != heir.content(path)) {
             return Some(format!("{} shows other content", path.display()));
         }
-        if heir.mount_at(&mount.path).is_some_and(|new| new.placement != mount.placement) {
+        if mount.is_on_node && self.placement != heir.placement {
             return Some("each node has its own copy, and the Pod may run on another node".to_owned());
         }
         let [before, after] = [self, heir].map(|it| BTreeSet::from_iter(it.named_paths.iter().filter(is_inside)));
@@ -169,7 +171,7 @@ impl Volumes {
     /// Returns the mounts in which containers can store data.
     fn data(&self) -> impl Iterator<Item = (&Container, &Mount)> {
         let mounts = self.containers.iter().flat_map(|it| it.mounts.iter().map(move |mount| (it, mount)));
-        mounts.filter(|(_, mount)| mount.is_writable && mount.storage != Storage::Scratch)
+        mounts.filter(|(_, mount)| mount.is_writable && mount.is_lasting())
     }
 
     /// Returns the current version of a container, or else the added containers, any of which may replace it.
@@ -223,7 +225,7 @@ impl Volumes {
             for template in list(object, &["spec", "volumeClaimTemplates"]) {
                 let ordinal = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
                 let first = Storage::Claim(own.to_owned(), format!("{}-{}-{ordinal}", template.name(), object.name()));
-                volumes.push(Mount::unused(template.name(), first.clone(), is_on_node(template).then_some(pod)));
+                volumes.push(Mount::unused(template.name(), first.clone(), is_on_node(template)));
                 found.claims.push(first);
             }
             for volume in list(pod, &["volumes"]) {
@@ -234,7 +236,7 @@ impl Volumes {
                     ),
                     None => (inline_storage(volume), volume.get("hostPath").is_some()),
                 };
-                volumes.push(Mount::unused(text(volume, &["name"]), storage, is_local.then_some(pod)));
+                volumes.push(Mount::unused(text(volume, &["name"]), storage, is_local));
             }
             found.containers.extend(containers(object.name(), pod, volumes, |name| named("ConfigMap", name)));
         }
@@ -243,15 +245,20 @@ impl Volumes {
 }
 
 impl Mount {
-    /// Returns a volume that no container mounts. `local_to` is the spec of its Pod, if each node has its own content.
-    fn unused(volume: &str, storage: Storage, local_to: Option<&Value>) -> Self {
+    fn is_lasting(&self) -> bool {
+        matches!(self.storage, Storage::Claim(..) | Storage::Inline(_))
+    }
+
+    /// Returns a volume that no container mounts.
+    fn unused(volume: &str, storage: Storage, is_on_node: bool) -> Self {
+        let is_writable = storage != Storage::Provided;
         Mount {
             volume: volume.to_owned(),
             path: volume.into(),
-            sub_path: String::new(),
-            is_writable: storage != Storage::Provided,
             storage,
-            placement: local_to.map(|pod| ["nodeName", "nodeSelector", "affinity"].map(|key| pod.get(key).cloned())),
+            sub_path: String::new(),
+            is_writable,
+            is_on_node,
         }
     }
 }
@@ -263,6 +270,12 @@ fn containers<'a>(
     mut volumes: Vec<Mount>,
     config_map: impl Fn(&str) -> Option<&'a Value>,
 ) -> Vec<Container> {
+    let in_pod = |name: &str, mounts, settings: Vec<&Value>| Container {
+        name: [workload, name].map(str::to_owned),
+        mounts,
+        named_paths: settings.into_iter().flat_map(paths_in).collect(),
+        placement: ["nodeName", "nodeSelector", "affinity"].map(|key| pod.get(key).cloned()),
+    };
     let mut found = Vec::new();
     let sidecars = list(pod, &["initContainers"]).iter().filter(|init| text(init, &["restartPolicy"]) == "Always");
     for container in list(pod, &["containers"]).iter().chain(sidecars) {
@@ -277,22 +290,18 @@ fn containers<'a>(
                 ..volume.clone()
             });
         }
-        let mut settings = Vec::new();
-        if mounts.iter().any(|mount| mount.storage != Storage::Provided) {
-            let is_mounted = |volume: &&Value| mounts.iter().any(|mount| mount.volume == text(volume, &["name"]));
-            let users = list(pod, &["volumes"]).iter().filter(is_mounted).chain([container]);
-            let inputs =
-                users.flat_map(|user| references::inputs("", user, "")).filter(|it| it.target[0] == "ConfigMap");
-            settings.extend(inputs.filter_map(|input| config_map(input.target[2])?.get("data")));
-            settings.extend(["command", "args", "env", "workingDir"].iter().filter_map(|key| container.get(key)));
-        }
-        let named_paths = settings.into_iter().flat_map(paths_in).collect();
-        found.push(Container { name: [workload, text(container, &["name"])].map(str::to_owned), mounts, named_paths });
+        let is_mounted = |volume: &&Value| mounts.iter().any(|mount| mount.volume == text(volume, &["name"]));
+        let users = list(pod, &["volumes"]).iter().filter(is_mounted).chain([container]);
+        let inputs = users.flat_map(|user| references::inputs("", user, "")).filter(|it| it.target[0] == "ConfigMap");
+        let files = inputs.filter_map(|input| config_map(input.target[2])?.get("data"));
+        let own = ["command", "args", "env", "workingDir"].iter().filter_map(|key| container.get(key));
+        // Most containers have no data, and their ConfigMaps can be large.
+        let settings = if mounts.iter().any(Mount::is_lasting) { own.chain(files).collect() } else { Vec::new() };
+        found.push(in_pod(text(container, &["name"]), mounts, settings));
     }
     let is_mounted = |volume: &Mount| found.iter().flat_map(|it| &it.mounts).any(|it| it.storage == volume.storage);
     volumes.retain(|volume| matches!(volume.storage, Storage::Claim(..)) && !is_mounted(volume));
-    let name = [workload.to_owned(), String::new()];
-    found.extend((!volumes.is_empty()).then(|| Container { name, mounts: volumes, named_paths: BTreeSet::new() }));
+    found.extend((!volumes.is_empty()).then(|| in_pod("", volumes, Vec::new())));
     found
 }
 

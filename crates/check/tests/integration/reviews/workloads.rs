@@ -350,6 +350,8 @@ fn a_host_path_stays_on_its_node() {
             expect(&edit(APPLICATION, &old, &old.replace("one", "two")), LEFT, is_left);
         }
     }
+    let old = format!("{}---\n{CLAIM}", deployment(CLAIM_VOLUME, "", ""));
+    expect(&edit(APPLICATION, &old, &format!("{old}---\n{volume}")), LEFT, false);
 }
 
 #[test]
