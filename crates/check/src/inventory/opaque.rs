@@ -88,10 +88,6 @@ pub(crate) struct FileState {
     pub name: String,
     /// It is `None` if the file cannot be read or Git ignores it. Such a file counts as changed.
     pub digest: Option<String>,
-    /// For a kustomization, the digest of its fields other than `resources` and `images`.
-    pub transformations: Option<String>,
-    /// For a YAML input of a deployer that was not built and does not prune, the digest of the fields that are not harmless.
-    pub essence: Option<String>,
     pub is_link: bool,
     /// Whether it is within the user's paths.
     pub is_checked: bool,

@@ -277,7 +277,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         let deployed =
             input.manifests.iter().chain(&skipped).filter(|it| !it.deployers.iter().all(|it| it.is_unused()));
         read.extend(deployed.filter_map(build::plain_file));
-        files = snapshot::take(&context, &read, &deployers);
+        files = snapshot::take(&context, &read);
     }
     Inventory {
         input,

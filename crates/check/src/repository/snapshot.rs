@@ -3,19 +3,15 @@
 use super::fields::nodes;
 use super::{Context, cache, deploying_tool, helm, paths};
 use crate::input::{file, files};
-use crate::inventory::{Deployer, Extent, FileState, Snapshot};
+use crate::inventory::{FileState, Snapshot};
 use crate::parallel;
-use crate::review::harmless;
-use object::{Value, json, yaml};
+use object::{Value, json};
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// Returns the files of the repository, and those of `read` that are elsewhere. `read` has the canonical paths of the
 /// files and the charts that the deployed builds have read.
-pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>, deployers: &[Arc<Deployer>]) -> Snapshot {
-    let unbuilt = deployers.iter().filter(|deployer| deployer.extent == Extent::Failed && !deployer.may_delete());
-    let unbuilt: HashSet<&Path> = unbuilt.flat_map(|deployer| &deployer.inputs).map(PathBuf::as_path).collect();
+pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
     let reserved: Vec<PathBuf> = context.sources.reserved.iter().flat_map(|path| path.canonicalize()).collect();
     let mut found: BTreeSet<PathBuf> = read.iter().filter(|path| path.is_file()).cloned().collect();
     let mut pending =
@@ -31,28 +27,17 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>, deployers: &[
     let states = parallel::map(&Vec::from_iter(found), |path| {
         let is_checked = context.names.is_checked(path);
         let is_read = path.ancestors().any(|ancestor| read.contains(ancestor));
-        let key = key(context, path);
         let state = FileState {
             name: context.names.of(path),
             digest: digest(path).filter(|_| !context.is_ignored(path)),
-            transformations: transformations(path),
-            essence: key.ancestors().any(|it| unbuilt.contains(it)).then(|| essence(path)).flatten(),
             is_link: path.is_symlink(),
             is_checked,
             is_read,
             deployers: if is_checked || is_read { Vec::new() } else { deployers_of_checked_paths(context, path) },
         };
-        (key, state)
+        (key(context, path), state)
     });
     states.into_iter().collect()
-}
-
-/// Returns the digest of a YAML file without the fields that are harmless with any value.
-fn essence(path: &Path) -> Option<String> {
-    let path = Some(path).filter(|path| files::has_extension(path, &["yaml", "yml"]) && path.is_file())?;
-    let documents = yaml::parse_all(&std::fs::read(path).ok()?).ok()?;
-    let fields = documents.iter().map(|(document, _)| Value::Object(harmless::essence(document).into_iter().collect()));
-    Some(cache::digest(&json::to_vec(&Value::Array(fields.collect()))))
 }
 
 /// Returns the digests of the deployers in a file that name a checked path, or a path above or within one.
@@ -98,15 +83,6 @@ pub(super) fn key(context: &Context<'_>, path: &Path) -> PathBuf {
         Some(top) => path.strip_prefix(top).unwrap_or(path).to_owned(),
         None => paths::relative(context.names.common_directory(), path),
     }
-}
-
-/// Returns the digest of the fields with which a kustomization can rename, move or remove its objects.
-fn transformations(path: &Path) -> Option<String> {
-    let is_kustomization = files::KUSTOMIZATIONS.contains(&files::name(path)) && path.is_file();
-    let mut kustomization = yaml::parse(&is_kustomization.then(|| std::fs::read(path))?.ok()?).ok()?;
-    kustomization.remove_at(&["resources"]);
-    kustomization.remove_at(&["images"]);
-    Some(cache::digest(&json::to_vec(&kustomization)))
 }
 
 /// Returns the digest of a file's content, or of the target that a link names.

@@ -83,14 +83,13 @@ pub(super) fn allows_any_value(field: &str) -> bool {
 }
 
 /// Returns the fields of a document and their values, without those that are harmless with any value. It also reads the
-/// Helm values in a string `values` or in a list of parameters, and the `images` of kustomize.
-pub(crate) fn essence(document: &Value) -> BTreeMap<String, Value> {
+/// Helm values in a string `values` or in a list of parameters.
+pub(super) fn essence(document: &Value) -> BTreeMap<String, Value> {
     let mut found = BTreeMap::new();
     let mut pending = vec![(String::new(), document)];
     while let Some((field, value)) = pending.pop() {
         let embedded = value.as_str().filter(|_| field.ends_with(".values")).map(|text| yaml::parse(text.as_bytes()));
         match value {
-            _ if field.ends_with("kustomize.images") || field == "images" => {}
             Value::Object(_) if field.contains("helm.parameters[") && allows_any_value(text(value, &["name"])) => {}
             Value::Object(fields) => pending.extend(fields.iter().map(|(key, it)| (field::child(&field, key), it))),
             Value::Array(items) => pending.extend(items.iter().zip(0..).map(|(it, i)| (format!("{field}[{i}]"), it))),

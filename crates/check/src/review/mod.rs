@@ -8,7 +8,7 @@ mod edits;
 mod fate;
 mod generators;
 mod handover;
-pub(crate) mod harmless;
+mod harmless;
 pub(crate) mod loss;
 mod obstacles;
 mod project;

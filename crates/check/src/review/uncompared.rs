@@ -99,10 +99,11 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     }
     // The rendering shows the effect of a value, except on the objects that a placeholder or a lookup hides.
     let is_rendered = matches!(kinds.first(), Some(Opaque::Variables | Opaque::Lookup));
+    let essence = |of: &Deployer| harmless::essence(spec_of(&of.object));
     let is_input = |field: &str, other: &Deployer| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
         // The Applications of an ApplicationSet are deployers of their own.
         ["spec", "template", "spec", "source" | "sources", ..] => false,
-        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !is_rendered || !has_same_essence(other, deployer),
+        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !is_rendered || essence(other) != essence(deployer),
         ["spec", ..] => true,
         _ => false,
     };
@@ -153,7 +154,7 @@ fn of_previous<'a>(
     }
     if successors.is_affected(old) {
         // Even without pruning, the update of an unknown object can delete data, as that of an ApplicationSet does.
-        let may_delete = may_delete || old.extent == Extent::Failed && !is_only_tuned(old, new, edits);
+        let may_delete = may_delete || old.extent == Extent::Failed;
         return Some(affecting(old.opaque.first()?.description(), may_delete));
     }
     if old.opaque.contains(&Opaque::Clusters) && !generators::only_adds(&old.object, &new.object) {
@@ -165,21 +166,6 @@ fn of_previous<'a>(
         return Some((Severity::Warning, reason.to_owned()));
     }
     old.is_repointed_by(new).then(|| affecting("the URL, the revision or the files of its source", may_delete))
-}
-
-/// Returns whether the edits of a deployer and of its inputs change only fields that are harmless with any value.
-fn is_only_tuned(old: &Deployer, new: &Deployer, edits: &Edits) -> bool {
-    let is_tuned = |states: &[&FileState]| match states {
-        [before, after] => before.essence.is_some() && before.essence == after.essence,
-        _ => false,
-    };
-    has_same_essence(old, new)
-        && edits.files.iter().all(|(file, states)| !reads(old, file) || is_tuned(states))
-        && edits.used_by(&old.object, old.home()).is_empty()
-}
-
-fn has_same_essence(one: &Deployer, other: &Deployer) -> bool {
-    harmless::essence(spec_of(&one.object)) == harmless::essence(spec_of(&other.object))
 }
 
 /// Returns whether a removed deployer may do more with the new files than prune the objects that its build lacks.

@@ -386,39 +386,15 @@ fn a_label_of_a_source_does_not_affect_its_releases() {
 }
 
 #[test]
-#[ignore = "needs kubectl"]
-fn a_harmless_change_does_not_interfere_with_a_later_base() {
-    let file = "apps/kustomization.yaml";
-    let files = [
-        ("shop.yaml", APPLICATION),
-        (file, "resources: [job.yaml, claim.yaml]"),
-        ("apps/job.yaml", JOB),
-        ("apps/claim.yaml", CLAIM),
-    ];
-    let extended = (file, "resources: [job.yaml, claim.yaml, a.yaml]");
-    let patch = "{resources: [job.yaml, claim.yaml], patches: [{path: a.yaml, target: {kind: ConfigMap}}]}";
-    let cases: [(&Files, bool); 9] = [
-        (&[extended, ("apps/a.yaml", CONFIG_MAP)], false),
-        (&[("apps/job.yaml", &JOB.replace("web:1", "web:2"))], false),
-        (&[(file, "{resources: [job.yaml, claim.yaml], images: [{name: web, newTag: '2'}]}")], false),
-        (&[extended, ("apps/a.yaml", &CLAIM.replace(": data", ": more"))], true),
-        (&[(file, "resources: [claim.yaml]")], true),
-        (&[(file, patch), ("apps/a.yaml", CONFIG_MAP)], true),
-        (&[("apps/job.yaml", &JOB.replace("Never", "OnFailure"))], true),
-        (&[("apps/claim.yaml", &CLAIM.replace("1Gi", "2Gi"))], true),
-        (&[("shop.yaml", &with_sync_options("Force=true"))], true),
-    ];
-    let root = repository(&files);
+fn a_later_base_can_reject_any_edit() {
+    let root = repository(&[("shop.yaml", APPLICATION), ("apps/job.yaml", JOB)]);
     let sources = sources(root.path());
     let previous = read_repository(&sources);
-    for (edits, interferes) in cases {
-        let _ = std::fs::remove_file(root.path().join("apps/a.yaml"));
-        for (name, text) in files.iter().chain(edits) {
-            std::fs::write(root.path().join(name), text).unwrap();
-        }
+    for (job, interferes) in [(JOB, false), (&JOB.replace("web:1", "web:2"), true)] {
+        std::fs::write(root.path().join("apps/job.yaml"), job).unwrap();
         let current = read_current(&sources, Some(&previous));
-        let later = [Path::new("apps/later.yaml")];
-        assert_eq!(check::internal::may_interfere(&sources, &previous, &current, &later), interferes, "{edits:?}");
+        let later = [Path::new("apps/policy.yaml")];
+        assert_eq!(check::internal::may_interfere(&sources, &previous, &current, &later), interferes, "{job}");
     }
 }
 
@@ -431,9 +407,9 @@ fn an_unrendered_chart_can_delete_data_without_pruning() {
         "parameters: [{name: apps, value: one}, {name: image.tag, value: old}]",
     ] {
         let application = passive.replace("chart: db", &format!("chart: db, helm: {{{values}}}"));
-        for (from, severity) in [("one", "warning"), ("old", "note")] {
+        for from in ["one", "old"] {
             let report = review(&[("a.yaml", &application)], &[("a.yaml", &application.replace(from, "new"))]);
-            assert_eq!(severities(&report, "not compared"), [severity], "{values} {from}: {report}");
+            assert_eq!(severities(&report, "not compared"), ["warning"], "{values} {from}: {report}");
         }
     }
 }
@@ -446,8 +422,8 @@ fn a_values_file_of_an_unrendered_chart_can_delete_data_without_pruning() {
         CHART.1.replace('}', ", dependencies: [{name: a, version: 1.0.0, repository: 'https://charts.example'}]}");
     let values = "a: {apps: [one], image: {tag: old}}";
     let files = [("a.yaml", &*application), (CHART.0, &chart), ("chart/values.yaml", values)];
-    for (from, severity) in [("one", "warning"), ("old", "note")] {
+    for from in ["one", "old"] {
         let report = review(&files, &[("chart/values.yaml", &values.replace(from, "new"))]);
-        assert_eq!(severities(&report, "not compared"), [severity], "{from}: {report}");
+        assert_eq!(severities(&report, "not compared"), ["warning"], "{from}: {report}");
     }
 }
