@@ -129,7 +129,9 @@ pub(crate) struct Extras {
 }
 
 /// Returns the doubt that follows from the numbers of perturbations.
-pub(crate) fn shortfall(report: &Report, extras: Extras) -> Option<Doubt> {
+///
+/// A wrong state has to last for `--patience`, so the `unfinished` perturbations are the likeliest to have a finding.
+pub(crate) fn shortfall(report: &Report, extras: Extras, unfinished: usize) -> Option<Doubt> {
     let Report { tested, not_run, planned, .. } = *report;
     let (limit, message) = if tested == 0 && not_run > 0 {
         (None, "no perturbation was tested; raise --time".to_owned())
@@ -138,6 +140,8 @@ pub(crate) fn shortfall(report: &Report, extras: Extras) -> Option<Doubt> {
         (None, message.to_owned())
     } else if tested.saturating_sub(extras.tested) < not_run.saturating_sub(extras.not_run) {
         (Some(Limit::Incomplete), format!("only {tested} of {planned} perturbations were tested; raise --time"))
+    } else if unfinished > 0 {
+        (Some(Limit::Incomplete), format!("{unfinished} of the started perturbations did not finish; raise --time"))
     } else {
         return None;
     };
@@ -187,7 +191,7 @@ mod tests {
         ] {
             let report =
                 Report { tested, not_run, inapplicable: vec![String::new(); inapplicable], ..Report::default() };
-            assert_eq!(shortfall(&report, Extras::default()).map(|doubt| doubt.limit), expected, "{report:?}");
+            assert_eq!(shortfall(&report, Extras::default(), 0).map(|doubt| doubt.limit), expected, "{report:?}");
         }
     }
 
@@ -195,8 +199,14 @@ mod tests {
     fn extra_perturbations_count_neither_for_a_pass_nor_against_it() {
         for (tested, not_run, is_enough) in [(15, 25, true), (14, 26, false), (10, 21, false)] {
             let report = Report { tested, not_run, ..Report::default() };
-            assert_eq!(shortfall(&report, Extras { tested: 10, not_run: 20 }).is_none(), is_enough, "{tested}");
+            assert_eq!(shortfall(&report, Extras { tested: 10, not_run: 20 }, 0).is_none(), is_enough, "{tested}");
         }
+    }
+
+    #[test]
+    fn a_perturbation_that_the_deadline_has_stopped_prevents_a_pass() {
+        let report = Report { tested: 99, not_run: 1, ..Report::default() };
+        assert_eq!(shortfall(&report, Extras::default(), 1).unwrap().limit, Some(Limit::Incomplete));
     }
 
     #[test]

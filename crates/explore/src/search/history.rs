@@ -23,7 +23,7 @@ pub(super) struct History<'a> {
     pub search: &'a Search<'a>,
     /// The reference of the user's own steps.
     pub given: &'a Reference,
-    /// The time since the start of the search after which no new cluster starts, no edit is tried, and no finding is shrunk.
+    /// The time since the start of the search after which no history is checked, no edit is tried, and no finding is shrunk.
     pub deadline: Duration,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,

@@ -154,6 +154,7 @@ pub fn investigate(
         jobs,
         started,
         extras: Mutex::default(),
+        unfinished: AtomicUsize::new(0),
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
     };
@@ -177,6 +178,8 @@ struct Search<'a> {
     jobs: AtomicUsize,
     started: Instant,
     extras: Mutex<Extras>,
+    /// The number of perturbations that the deadline has stopped.
+    unfinished: AtomicUsize,
     outcome: Mutex<Outcome>,
     /// The differences after faults that have a hint.
     hinted: Mutex<Vec<Symptom>>,
@@ -216,7 +219,7 @@ impl Search<'_> {
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
         report.findings.iter().try_for_each(Finding::mask_files)?;
-        let shortfall = shortfall(report, self.extras.into_inner());
+        let shortfall = shortfall(report, self.extras.into_inner(), self.unfinished.into_inner());
         if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !is_interrupted) {
             outcome.doubt(doubt, &self.checks.accept);
         }
@@ -390,10 +393,6 @@ impl Search<'_> {
     }
 
     fn perturb_all(&self, references: &[Reference]) -> Result<(), Error> {
-        if self.runner.rules.strictness == Strictness::Lenient {
-            // Version 0.4.0 finishes each perturbation that starts in time, and a command line must keep its findings.
-            *self.runner.deadline.lock() = None;
-        }
         let mut planned = Vec::new();
         for reference in references {
             let new = plan(&reference.runs.read(), self.checks).into_iter().filter(|(_, it)| reference.includes(it));
@@ -441,13 +440,27 @@ impl Search<'_> {
 
     fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
         self.outcome.lock().report.planned += planned.len();
+        let time = self.options.time;
+        let last_start = match self.runner.rules.strictness {
+            // The rest of the time is for the perturbations in progress.
+            Strictness::Strict => time - time / 6,
+            // Version 0.4.0 finishes each perturbation that starts in time, and a command line must keep its findings.
+            Strictness::Lenient => {
+                *self.runner.deadline.lock() = None;
+                time
+            }
+        };
         let results = self.in_parallel(planned, |(reference, perturbation)| {
             let is_extra = reference.sequence.is_extra(perturbation.last_step());
-            let result = (!self.is_late()).then(|| self.perturb(reference, perturbation));
-            let Some(result) = result.filter(|result| !result.as_ref().is_err_and(Error::is_out_of_time)) else {
+            if self.started.elapsed() >= last_start {
                 self.extras.lock().not_run += usize::from(is_extra);
                 return Ok(());
-            };
+            }
+            let result = self.perturb(reference, perturbation);
+            if result.as_ref().is_err_and(Error::is_out_of_time) {
+                self.unfinished.fetch_add(1, Ordering::Relaxed);
+                return Ok(());
+            }
             let is_tested = result?;
             self.extras.lock().tested += usize::from(is_extra && is_tested);
             if !is_tested && matches!(perturbation.fault, Fault::Upgrade {}) {
@@ -580,10 +593,6 @@ impl Search<'_> {
 
     fn jobs(&self) -> usize {
         self.jobs.load(Ordering::Relaxed)
-    }
-
-    fn is_late(&self) -> bool {
-        self.started.elapsed() >= self.options.time
     }
 
     /// Returns the time since the start at which half of the remaining time is over. The other half is for the faults.
