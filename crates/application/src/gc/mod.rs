@@ -1,5 +1,6 @@
 //! Garbage collection: which trackers are obsolete, and which of their objects are removed.
 
+pub(crate) mod execution;
 pub(crate) mod garbage;
 mod links;
 mod needs;

@@ -3,16 +3,15 @@
 use super::{forecast, resources};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::metadata::Object;
-use crate::dispatch::removal::Progress;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
-use crate::gc::garbage::{Found, Garbage};
+use crate::gc::execution::Execution;
+use crate::gc::garbage::Garbage;
 use crate::multicluster::{Connector, Fleet, names, records};
 use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Trackers};
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, Patch, PatchParams};
-use futures_util::{StreamExt, stream};
 use keeper::internal::prune::Guard;
 use keeper::internal::removal::Verdict;
 use object::{Value, map};
@@ -21,7 +20,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-const CONCURRENT_DELETES: usize = 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The objects in a cluster, by the `NAMESPACE/NAME` of their Application.
@@ -141,12 +139,12 @@ impl<'a> Plan<'a> {
         let (started, owners) = (Instant::now(), self.owners().await?);
         let mut kept = HashSet::new();
         loop {
-            let mut results = Vec::new();
+            let (mut left, mut failure) = (0, None);
             for owner in &owners {
-                results.extend(owner.remove(fleet, &mut kept).await?);
+                let (remaining, reason) = owner.remove(fleet, &mut kept).await?;
+                left += remaining;
+                failure = failure.or(reason.map(Error::Delete));
             }
-            let left = results.iter().filter(|result| **result != Ok(true)).count();
-            let failure = results.into_iter().find_map(Result::err).map(Error::Delete);
             match failure.or_else(|| (started.elapsed() > timeout).then_some(Error::Timeout(left))) {
                 _ if left == 0 => return Ok(kept.len()),
                 Some(_) if force => return Ok(left + kept.len()),
@@ -225,23 +223,16 @@ impl Owner<'_> {
         found.map_err(|error| Error::Delete(error.to_string()))
     }
 
-    /// Removes the objects, and adds those that stay to `kept`. Returns for each whether it is no longer the Application's.
-    async fn remove(&self, fleet: &Fleet, kept: &mut HashSet<ResourceKey>) -> Result<Vec<Result<bool, String>>, Error> {
+    /// Removes the objects, and adds those that stay to `kept`. Returns how many are still the Application's, and a failure.
+    async fn remove(&self, fleet: &Fleet, kept: &mut HashSet<ResourceKey>) -> Result<(usize, Option<String>), Error> {
         let garbage = self.garbage(fleet).await?;
-        let removals = garbage.items.iter().zip(garbage.decide(&self.guard)).map(|(item, verdict)| async move {
-            let result = match &item.found {
-                Found::Gone => Ok(true),
-                Found::Present(live) => {
-                    let progress = self.writer(fleet).execute(&item.entry, live, item.facts, verdict).await;
-                    progress.map(|it| it == Progress::Done).map_err(String::from)
-                }
-                Found::Unreachable(why) | Found::Failed(why) => Err(why.clone()),
-            };
-            ((verdict == Verdict::Orphan && result == Ok(true)).then(|| item.entry.key()), result)
-        });
-        let (orphans, results): (Vec<_>, _) = stream::iter(removals).buffer_unordered(CONCURRENT_DELETES).unzip().await;
-        kept.extend(orphans.into_iter().flatten());
-        Ok(results)
+        let mut execution = Execution::begin(self.writer(fleet), &garbage, &garbage.decide(&self.guard)).await;
+        if execution.release_spared().await {
+            execution.remove(|_| true).await;
+        }
+        let orphans = execution.gone.iter().filter(|(_, verdict)| *verdict == Verdict::Orphan);
+        kept.extend(orphans.map(|(item, _)| item.entry.key()));
+        Ok((garbage.items.len() - execution.gone.len(), execution.rest.failure().cloned()))
     }
 }
 

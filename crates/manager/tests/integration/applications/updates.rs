@@ -1,9 +1,14 @@
 //! Versions that would take data with them, although they delete no object that has it.
 
+use std::sync::Arc;
+
 use application::api::kinds;
+use application::multicluster::{Access, Connector};
 use application::ops::detach::{Cleanup, Plan};
-use client::resources::STATEFUL_SETS;
+use client::Transport;
+use client::resources::{SECRETS, STATEFUL_SETS};
 use runtime::internal::Semantics;
+use test_kit::Proxy;
 
 use super::deletion::{CLAIMS, Hub, PROD, objects};
 use super::fixture::{Fixture, spec, with};
@@ -179,4 +184,30 @@ async fn detaching_a_cluster_leaves_the_data_that_its_application_keeps() {
     let cleanup = Cleanup::Delete { timeout: std::time::Duration::from_secs(5), force: false };
     assert_eq!(plan.execute(cleanup, hub.connector(), |_| {}).await.unwrap(), 1);
     assert!(hub.claims().await.contains_key("eu/default/data"));
+}
+
+/// Connects to clusters in which no claim can be deleted.
+struct Undeletable(Arc<dyn Connector>);
+
+impl Connector for Undeletable {
+    fn connect(&self, access: &Access) -> Result<Arc<dyn Transport>, String> {
+        let proxy = Proxy::new(self.0.connect(access)?);
+        proxy.fail(&["DELETE", "persistentvolumeclaims"], 403, usize::MAX);
+        Ok(proxy)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn detaching_a_cluster_deletes_a_password_only_after_its_data() {
+    let hub = Hub::new(&["eu"], Default::default()).await;
+    let database = objects("db", &format!("{CLAIM}, {{apiVersion: v1, kind: Secret, metadata: {{name: password}}}}"));
+    hub.deploy("{}", &with(&[database], &format!("policies: [{PROD}]"))).await;
+    let plan = Plan::read(&hub.f.client, "vela-system", "eu").await.unwrap();
+    let has_password = async || hub.clusters["eu"].api(&SECRETS).find("default", "password").await.unwrap().is_some();
+    let cleanup = Cleanup::Delete { timeout: std::time::Duration::from_secs(5), force: false };
+    plan.execute(cleanup, Arc::new(Undeletable(hub.connector())), |_| {}).await.unwrap_err();
+    assert!(has_password().await);
+    // Nothing removes the finalizer of the claim, so the command times out.
+    plan.execute(cleanup, hub.connector(), |_| {}).await.unwrap_err();
+    assert!(!has_password().await && hub.claims().await.is_empty());
 }
