@@ -72,6 +72,8 @@ mod seen;
 pub mod skip;
 mod slice;
 mod surroundings;
+#[doc(hidden)]
+pub mod territory;
 pub mod tracking;
 mod turns;
 mod undo;
@@ -106,5 +108,5 @@ pub mod internal {
     pub use crate::secrets::departed_content;
     pub use crate::slice::{Remainder, Restoring, Slice};
     pub use crate::surroundings::{Contenders, Location, Search, Surroundings, Survey, Territory, namespace_of};
-    pub use crate::{moves, prune, removal, restore, skip, velero};
+    pub use crate::{moves, prune, removal, restore, skip, territory, velero};
 }

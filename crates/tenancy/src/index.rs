@@ -149,7 +149,7 @@ pub(crate) fn resource_version(object: &Value) -> Option<u64> {
 
 /// Whether a namespace is being deleted.
 pub fn is_terminating(namespace: &Value) -> bool {
-    is_deleted(namespace) || namespace.str_at(&["status", "phase"]) == Some("Terminating")
+    keeper::internal::territory::is_terminating(namespace)
 }
 
 /// Returns whether an object has an owner reference to `owner`.

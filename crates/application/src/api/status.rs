@@ -215,6 +215,12 @@ pub fn pause(application: &Value) -> Option<String> {
     (application.label(label) == Some("true")).then(|| format!("paused{end} by the label {label}"))
 }
 
+/// Returns whether an Application is paused, or meant for another version of the controller.
+pub(crate) fn is_ignored(application: &Value) -> bool {
+    let is_other = |wanted: &str| !["", env!("CARGO_PKG_VERSION")].contains(&wanted);
+    pause(application).is_some() || application.annotation(super::names::VERSION_REQUIRED).is_some_and(is_other)
+}
+
 /// The reason of the condition `Ready` while a version that has been applied waits to become healthy.
 pub(crate) const UNPROVEN: &str = "Progressing";
 

@@ -75,8 +75,6 @@ use runtime::runner;
 use runtime::status::{is_deleted, is_observed};
 use verify::Listed;
 
-/// The version that `app.oam.dev/controller-version-require` is compared with.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The shortest resync period that an Application can request.
 const SHORTEST: Duration = Duration::from_secs(10);
 
@@ -314,7 +312,8 @@ impl controller::Controller for Controller {
 
     /// Leaves an Application to the verification if it exists at the start and is not known to have changed.
     fn postpones(&self, application: &Value) -> bool {
-        if self.memory.lock().has_started || !self.can_wait(application) || is_ignored(application) {
+        if self.memory.lock().has_started || !self.can_wait(application) || crate::api::status::is_ignored(application)
+        {
             return false;
         }
         let key = client::cache::key(application);
@@ -341,10 +340,4 @@ impl runner::Reconciler for Controller {
         let object = Handle::new(&self.client.api(&APPLICATIONS), application);
         Ok(self.reconcile(&object, &mut State::default()).await?)
     }
-}
-
-/// Returns whether an Application is paused, or meant for another version of the controller.
-fn is_ignored(application: &Value) -> bool {
-    crate::api::status::pause(application).is_some()
-        || application.annotation(names::VERSION_REQUIRED).is_some_and(|wanted| !["", VERSION].contains(&wanted))
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use client::{Patch, PatchParams};
 use keeper::internal::moves::Reassigned;
-use keeper::internal::{Cleanup, Location, is_authorized, namespace_of};
+use keeper::internal::{Cleanup, Location, is_authorized, namespace_of, territory};
 use keeper::tracking::{MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX};
 use keeper::{Cluster, Identity};
 use object::{Map, Status, Value};
@@ -18,6 +18,7 @@ use super::write::{Applied, MANAGER, Writer};
 use super::{Dispatcher, Error};
 use crate::api::metadata::Object;
 use crate::multicluster::actor::Actor;
+use crate::multicluster::boundary::Boundary;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
 impl Writer<'_> {
@@ -88,17 +89,40 @@ impl Writer<'_> {
     /// Returns what an object's namespace is to the Application. Another tenant limits even a trusted one, because members
     /// can delete it. For one outside all tenants, the namespace matters only to an object that `is_local_data`.
     pub(super) async fn locate(&self, object: &Identity, is_local_data: bool) -> Result<Location, Error> {
-        let Some(boundary) = &self.fleet.limits().boundary else { return Ok(Location::default()) };
-        let location = async {
-            let is_in_tenant = self.is_confined() || boundary.guards(self.home()).await?;
-            let matters = is_in_tenant || is_local_data && boundary.guards(namespace_of(object)).await?;
-            if !matters {
-                return Ok(Location::default());
-            }
-            let location = boundary.territory(self.home())?.locate_object(object).await?;
-            Ok(Location { is_foreign: location.is_foreign && is_in_tenant, ..location })
+        let location = match &self.fleet.limits().boundary {
+            Some(boundary) => self.locate_within(&**boundary, object, is_local_data).await,
+            None if self.fleet.stands_in.get().is_some() => Box::pin(self.locate_by_labels(object)).await,
+            None => return Ok(Location::default()),
         };
-        location.await.map_err(|error| Error::request(object, error))
+        location.map_err(|error| Error::request(object, error))
+    }
+
+    async fn locate_within(
+        &self,
+        boundary: &dyn Boundary,
+        object: &Identity,
+        is_local_data: bool,
+    ) -> client::Result<Location> {
+        let is_in_tenant = self.is_confined() || boundary.guards(self.home()).await?;
+        let matters = is_in_tenant || is_local_data && boundary.guards(namespace_of(object)).await?;
+        if !matters {
+            return Ok(Location::default());
+        }
+        let location = boundary.territory(self.home())?.locate_object(object).await?;
+        Ok(Location { is_foreign: location.is_foreign && is_in_tenant, ..location })
+    }
+
+    /// Returns the location for a forced deletion. That overrides a cordon, which would only delay it.
+    async fn locate_by_labels(&self, object: &Identity) -> client::Result<Location> {
+        let namespace = namespace_of(object);
+        if ["", self.home()].contains(&namespace) {
+            return Ok(Location::default());
+        }
+        let client = self.fleet.client_as("", None).map_err(client::Error::Transport)?;
+        let Location { is_foreign, has_left, .. } =
+            territory::locate(&client, self.home(), namespace, || false).await?;
+        let is_foreign = is_foreign && territory::is_labelled(&client, self.home()).await?;
+        Ok(Location { is_foreign, has_left, is_cordoned: false })
     }
 
     /// Returns the namespace of the Application.

@@ -220,7 +220,7 @@ impl Writer<'_> {
     /// Checks without the caches that no command is removing a missing object.
     ///
     /// `app delete --force` and `cluster detach` first mark the Application or the cluster, but the watch of the object can be
-    /// faster than theirs.
+    /// faster than theirs. The check must follow the read that has missed the object, so objects cannot share one.
     async fn confirm_wanted(&self, entry: &Entry) -> Result<(), Error> {
         if self.fleet.is_preview() {
             return Ok(());

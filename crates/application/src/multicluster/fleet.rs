@@ -100,6 +100,8 @@ pub struct Fleet {
     state: Mutex<State>,
     /// Is notified of every change of a managed object.
     pub(crate) listener: OnceLock<Listener>,
+    /// Is set by a command that deletes objects in place of the manager, and so has to read the tenants of their namespaces.
+    pub(crate) stands_in: OnceLock<()>,
     /// Fires when a watch of managed objects has been opened, which follows the list of its kind.
     pub(crate) watch_opened: Arc<Notify>,
     /// The limits for all Applications.
@@ -195,6 +197,7 @@ impl Fleet {
             changed: Arc::default(),
             state: Mutex::default(),
             listener: OnceLock::new(),
+            stands_in: OnceLock::new(),
             watch_opened: Arc::default(),
             limits: OnceLock::new(),
             prune_rules: Arc::default(),

@@ -1,10 +1,11 @@
 //! Deleting Applications.
 
 use client::{Client, DeleteParams, Patch, PatchParams};
+use keeper::internal::prune::Guard;
 use object::{Value, map};
 use runtime::status::is_deleted;
 
-use super::{Error, forecast, resources, update};
+use super::{Error, forecast, namespaced, resources, update};
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::metadata::Object;
 use crate::api::names;
@@ -15,7 +16,9 @@ use crate::gc::garbage::Garbage;
 use crate::gc::{Occasion, leaves_objects};
 use crate::multicluster::Fleet;
 use crate::policy::Policies;
-use crate::tracker::parts;
+use crate::tracker::{Trackers, parts};
+use crate::version::heirs::Rival;
+use crate::version::removal::Renderer;
 
 /// Requests the deletion of an Application. With `orphan`, the manager leaves its objects in place.
 ///
@@ -65,10 +68,11 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
     let policies =
         if orphans { Policies::default() } else { Policies::for_deletion(application).map_err(unreadable)? };
     request(client, namespace, name, Some(uid), orphans && !is_deleted(application)).await?;
+    _ = fleet.stands_in.set(());
     let owner = client::cache::key(application);
     let writer = Writer { fleet, owner: &owner, policies: &policies, orphans, actor: None };
     let trackers = resources::trackers(client, application).await?;
-    if super::namespaced::are_inferred(&trackers) {
+    if namespaced::are_inferred(&trackers) {
         if orphan && is_deleted(application) {
             return Err(Error::Rejected(
                 "orphaning the objects now requires permissions on ResourceTrackers".to_owned(),
@@ -77,17 +81,20 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         return Ok(vec!["the manager completes the deletion, because you cannot remove ResourceTrackers".to_owned()]);
     }
     let guard = forecast::guard(&trackers, application);
-    let garbage = Garbage::find(writer, &trackers, Occasion::Deleting, &guard.rules).await;
+    let remains = find_remains(client, writer, application, &trackers, &guard).await;
     // If the manager has finished and the Application was created again, the trackers and objects may be the new one's.
     if client.api(&APPLICATIONS).find(namespace, name).await?.is_some_and(|current| current.uid() != uid) {
         return Ok(Vec::new());
     }
     let mut dispatcher = Dispatcher { writer, client, trackers, is_complete: true };
-    let swept = match garbage {
-        Ok(garbage) => dispatcher.sweep(&garbage, &garbage.decide(&guard)).await,
-        Err(why) => Err(why),
+    let mut left = match remains {
+        Ok((mut garbage, rivals)) => {
+            let mut notes = garbage.note_rivals(rivals);
+            notes.extend(dispatcher.sweep(&garbage, &garbage.decide(&guard)).await.err().map(String::from));
+            notes
+        }
+        Err(why) => vec![why.to_string()],
     };
-    let mut left = Vec::from_iter(swept.err().map(String::from));
     for entry in resources::entries(&dispatcher.trackers) {
         match writer.owned(entry).await {
             Ok(None) => {}
@@ -113,6 +120,23 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         Ok(()) | Err(Error::NotFound { .. }) => Ok(left),
         Err(error) => Err(error),
     }
+}
+
+/// Returns the objects that the deletion of an Application removes, and the other Applications that want them. Writes nothing.
+pub(super) async fn find_remains(
+    client: &Client,
+    writer: Writer<'_>,
+    application: &Value,
+    trackers: &Trackers,
+    guard: &Guard,
+) -> Result<(Garbage, Vec<Rival>), Error> {
+    let found = Garbage::find(writer, trackers, Occasion::Deleting, &guard.rules).await;
+    let garbage = found.map_err(|error| Error::Rejected(error.to_string()))?;
+    let (catalogue, _) = namespaced::catalogue(client, application.namespace(), &[]).await?;
+    let renderer = Renderer { client, catalogue: &catalogue, fleet: writer.fleet, actor: None };
+    let others = namespaced::applications(client, application.namespace());
+    let rivals = Box::pin(renderer.find_rivals(application, others, &garbage, guard)).await?;
+    Ok((garbage, rivals))
 }
 
 async fn set_finalizers(client: &Client, application: &Value, finalizers: Vec<&str>) -> client::Result<Value> {

@@ -34,6 +34,8 @@ pub(super) struct Forecast {
     pub losses: Vec<String>,
     /// Whether a new version has parts that cannot be compared in advance.
     pub is_uncertain: bool,
+    /// Whether other Applications may prevent a deletion.
+    pub has_rivals: bool,
 }
 
 /// The version after whose success garbage is collected.
@@ -131,6 +133,7 @@ impl Forecast {
         let found = Garbage::find(writer, &trackers, Occasion::Succeeded, &guard.rules).await;
         let mut garbage = found.map_err(|error| Error::Rejected(error.to_string()))?;
         renderer.explain(&mut garbage, &guard.rules, next, next, revision).await?;
+        Box::pin(self.add_rivals(renderer, next, &mut garbage, &guard)).await?;
         let (verdicts, known) = (garbage.decide(&guard), self.changes.len());
         self.outlook.extend(helm::describe_uninstallations(next, &garbage, &verdicts));
         if let Some(period) = period.filter(|_| period::delays(&garbage, &verdicts)) {
@@ -177,6 +180,26 @@ impl Forecast {
         Ok(())
     }
 
+    /// Notes the Applications that are known to adopt data. If one only may, a deletion is shown, because that is the worse outcome.
+    async fn add_rivals(
+        &mut self,
+        renderer: &Renderer<'_>,
+        application: &Value,
+        garbage: &mut Garbage,
+        guard: &Guard,
+    ) -> Result<(), Error> {
+        let others = namespaced::applications(renderer.client, application.namespace());
+        let rivals = renderer.find_rivals(application, others, garbage, guard).await?;
+        let (certain, doubtful): (Vec<_>, Vec<_>) = rivals.into_iter().partition(|rival| rival.is_certain);
+        for item in doubtful.iter().filter_map(|rival| garbage.items.get(rival.position)) {
+            self.has_rivals = true;
+            let object = located(&item.entry);
+            self.warnings.push(format!("{object} may stay instead, because another Application may want it"));
+        }
+        self.outlook.extend(garbage.note_rivals(certain));
+        Ok(())
+    }
+
     /// Returns the reason why the version is certain to fail. A part that was not compared, or a CRD that changes first, can make
     /// an object valid.
     pub fn rejection(&self) -> Option<String> {
@@ -198,7 +221,7 @@ impl Forecast {
         map! {
             "changes" => self.changes.iter().map(Change::to_value).collect::<Vec<_>>(),
             "outlook" => self.outlook.clone(),
-            "uncertain" => self.is_uncertain || self.changes.iter().any(is_unknown),
+            "uncertain" => self.is_uncertain || self.has_rivals || self.changes.iter().any(is_unknown),
             "warnings" => self.warnings.clone(),
         }
         .into()

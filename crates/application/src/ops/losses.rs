@@ -5,12 +5,10 @@ use keeper::internal::restore;
 use object::{Value, map};
 
 use super::applications::Applications;
-use super::{Error, diff, forecast, get, resources};
+use super::{Error, delete, diff, forecast, get, resources};
 use crate::api::names;
 use crate::api::view::StatusView;
 use crate::dispatch::write::Writer;
-use crate::gc::Occasion;
-use crate::gc::garbage::Garbage;
 use crate::policy::Policies;
 use crate::tracker::{Entry, Tracker, Trackers};
 
@@ -54,8 +52,10 @@ impl Applications {
         let policies = Policies::for_deletion(&application).map_err(|error| Error::Rejected(error.to_string()))?;
         let fleet = connected.clusters().fleet;
         let writer = Writer { fleet, owner: &owner, policies: &policies, orphans: false, actor: None };
-        let garbage = Garbage::find(writer, &trackers, Occasion::Deleting, &guard.rules).await;
-        let garbage = garbage.map_err(|error| Error::Rejected(error.to_string()))?;
+        let (mut garbage, mut rivals) =
+            delete::find_remains(&self.client, writer, &application, &trackers, &guard).await?;
+        rivals.retain(|rival| rival.is_certain);
+        garbage.note_rivals(rivals);
         Ok([garbage.losses(&garbage.decide(&guard)), unadopted].concat())
     }
 }

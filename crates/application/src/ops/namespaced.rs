@@ -3,6 +3,7 @@
 //! ResourceTrackers are cluster-scoped and hold every Application's Secrets, so tenant members never get access to them.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use client::{Client, ListParams};
 use futures_util::FutureExt;
@@ -12,7 +13,7 @@ use object::{Value, json, map};
 use super::clusters::Placements;
 use super::compare::Rendered;
 use super::{Error, history, rollback};
-use crate::api::kinds::{POLICIES, POLICY_DEFINITIONS, WORKFLOWS};
+use crate::api::kinds::{APPLICATIONS, POLICIES, POLICY_DEFINITIONS, WORKFLOWS};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
@@ -147,6 +148,19 @@ fn last_applied(live: &Value) -> Option<Entry> {
 /// Returns the objects of a revision that can be rendered without running its workflow.
 async fn render(client: &Client, application: &Value, revision: &Revision) -> Rendered {
     Rendered::of(client, revision, &Placements::new(None, application)).await.unwrap_or_default()
+}
+
+/// Returns the Applications of all namespaces, or those of one if the user may not list the others.
+pub(super) async fn applications(client: &Client, namespace: &str) -> client::Result<Vec<Arc<Value>>> {
+    let api = client.api(&APPLICATIONS);
+    let listed = match api.list("", &ListParams::default()).await {
+        Err(error) if error.is_forbidden() => api.list(namespace, &ListParams::default()).await,
+        listed => listed,
+    };
+    match listed {
+        Err(error) if error.is_forbidden() => Ok(Vec::new()),
+        listed => Ok(listed?.items.into_iter().map(Arc::new).collect()),
+    }
 }
 
 /// Returns the catalogue of a namespace, and a warning if it lacks the definitions of the system namespace.

@@ -4,6 +4,7 @@
 
 mod deploy_steps;
 mod error;
+pub(crate) mod heirs;
 mod meaning;
 pub(crate) mod period;
 pub(crate) mod preview;

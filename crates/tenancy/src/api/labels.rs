@@ -14,7 +14,7 @@ pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
 /// See [`MANAGED_BY`].
 pub const CONTROLLER: &str = "controller";
 /// Is `true` on a cordoned namespace.
-pub const CORDONED: &str = "projectcapsule.dev/cordoned";
+pub const CORDONED: &str = keeper::internal::territory::CORDONED;
 /// Promotes a ServiceAccount to an owner.
 pub const PROMOTE_OWNER: &str = "owner.projectcapsule.dev/promote";
 /// Subjects a ServiceAccount to `rules[].permissions.promotions`.
@@ -95,7 +95,7 @@ pub fn is_reserved(key: &str) -> bool {
     }
 }
 /// Label of a namespace that has left its tenant. It selects the webhooks that record who writes there.
-pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";
+pub const FORMER_TENANT: &str = keeper::internal::territory::FORMER_TENANT;
 /// Annotation of a namespace with the label [`FORMER_TENANT`]: its UID when its TrustRecord existed. With another UID, the
 /// namespace was restored, and a missing record does not mean that an administrator has released it.
 pub(crate) const RECORDED_UID: &str = "tenancy.stanchion.dev/recorded-uid";
