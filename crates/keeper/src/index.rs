@@ -277,15 +277,14 @@ impl Index {
 
     /// Records the content that `manager` applied.
     ///
-    /// A shared object that drifted during the write must be checked again: another parent may repair it first, which
-    /// makes it clean but restores only that parent's fields.
+    /// An object that drifted during the write must be checked again. Another parent may have made it clean, and even left
+    /// since, but it restores only its own fields.
     pub fn applied(&mut self, key: &ObjectKey, manager: &str, content: u64, created: bool) {
         let Some(entry) = self.objects.get_mut(key) else { return };
-        let needs_check = entry.has_drifted && entry.claims.len() > 1;
         if let Some(claim) = entry.claims.iter_mut().find(|claim| *claim.manager == *manager) {
             claim.content = content;
             claim.created = created;
-            claim.disturbed &= needs_check;
+            claim.disturbed &= entry.has_drifted;
         }
         if created {
             entry.handed_over = false;
@@ -295,6 +294,8 @@ impl Index {
     /// Records that `manager` may have taken fields from the other claims. A leaving one counts too, because it can return.
     pub fn displace_others(&mut self, key: &ObjectKey, manager: &str, notifies: bool) {
         let Some(entry) = self.objects.get_mut(key) else { return };
+        // A write that is under way may have been stored first, so its end must not settle its claim.
+        entry.has_drifted |= entry.writing > 0;
         for claim in entry.claims.iter_mut().filter(|claim| *claim.manager != *manager && claim.content != 0) {
             claim.disturbed = true;
             if notifies && claim.leaving.is_none() {

@@ -255,10 +255,13 @@ pub(crate) fn disowning(verdict: Verdict, live: &Value, target: Target<'_>, shar
         _ => {
             let mut operations =
                 tracking::disown(live, manager, has_created(live, target, sharing) && !sharing.rivals.created);
-            // A protection that began under a false condition is not among the parent's applied fields.
-            let mut unprotection = tracking::reprotect(live, parent, false, sharing.family_protects);
-            unprotection.retain(|operation| !operations.contains(operation));
-            operations.extend(unprotection);
+            // The labels that were added under a false condition are not among the parent's applied fields.
+            let unprotection = tracking::reprotect(live, parent, false, sharing.family_protects);
+            for operation in unprotection.into_iter().chain(tracking::unmanage(live, manager)) {
+                if !operations.contains(&operation) {
+                    operations.push(operation);
+                }
+            }
             (operations, false)
         }
     }

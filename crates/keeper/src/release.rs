@@ -396,6 +396,11 @@ impl Work<'_> {
         if self.ends_access(verdict, &key) && exists.as_ref().is_err_and(is_denial) {
             Box::pin(self.withdraw_in_part(target, &observed.facts)).await?;
         }
+        let is_bequeathed = plan::deletion(target.item, self.parent) == Deletion::Remove;
+        if verdict == Verdict::Orphan && is_bequeathed && sharing.heirs != Heirs::None {
+            // An heir may have inherited the provenance that was just removed, and the keeper's own write is no drift.
+            self.displace_others(&key, target.manager, exists.is_ok());
+        }
         if exists? && matches!(verdict, Verdict::HandOver) && plan::is_created(live, target, sharing.rivals) {
             index.lock().hand_over(&key);
         }

@@ -220,6 +220,15 @@ pub fn disown(live: &Value, manager: &str, created: bool) -> Operations {
     guarded(live, operations)
 }
 
+/// Returns the patch that removes the label of a managed object, unless a parent other than that of `manager` has fields in it.
+pub(crate) fn unmanage(live: &Value, manager: &str) -> Operations {
+    let mut operations = Vec::new();
+    if managed::other_replications(live, manager).chain(managed::other_permits(live, manager)).next().is_none() {
+        remove_at(live, "labels", MANAGED_BY, &mut operations);
+    }
+    guarded(live, operations)
+}
+
 /// Extends a patch so that it sets one of the `labels` or `annotations`, unless the object has it.
 pub(crate) fn add(live: &Value, field: &str, key: &str, value: &str, operations: &mut Operations) {
     if live.at(&["metadata", field, key]).and_then(Value::as_str) != Some(value) {

@@ -58,3 +58,20 @@ fn a_parent_protects_an_object_until_its_release_is_complete() {
     assert_eq!(index.protectors(&key), [Arc::from("new")]);
     assert!(index.stays_protected(&key));
 }
+
+#[test]
+fn a_write_does_not_settle_a_claim_that_another_parent_has_displaced_meanwhile() {
+    let key = ObjectKey { group: "".into(), kind: "Secret".into(), namespace: "default".into(), name: "shared".into() };
+    let (mut index, now) = (Index::default(), Timestamp::UNIX_EPOCH);
+    index.add_claim(key.clone(), "v1".into(), claim("heir"));
+    index.kinds.values_mut().for_each(|watched| watched.is_live = true);
+    for is_displaced in [true, false] {
+        index.write_begins(&key);
+        if is_displaced {
+            index.displace_others(&key, "creator", true);
+        }
+        index.write_ends(&key, Some(Seen::missing("10")), now);
+        index.applied(&key, "heir", 1, true);
+        assert_eq!(index.is_settled(&key, "heir", 1), !is_displaced);
+    }
+}
