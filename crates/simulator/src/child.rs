@@ -13,20 +13,21 @@ use std::time::Duration;
 /// The real time after which a child gives up. Only a loop that never lets the simulated time advance takes this long.
 const WATCHDOG: Duration = Duration::from_secs(600);
 
-/// Runs a scenario, and discards its trace. With `until`, the run ends at the first violation with that signature.
+/// Runs a scenario without a trace. With `until`, the run ends at the first violation with that signature.
 pub fn run(scenario: &Scenario, until: Option<&str>) -> Result<Outcome, Error> {
-    // Tracing consumes random numbers, so a failure would not repeat on a traced replay if this run had no trace.
-    let directory = tempfile::tempdir()?;
-    run_with(scenario, &Options { trace: directory.path().to_owned(), until: until.map(str::to_owned) })
+    run_with(scenario, &Options { trace: None, until: until.map(str::to_owned) })
 }
 
 pub fn run_with_trace(scenario: &Scenario, trace: &Path) -> Result<Outcome, Error> {
-    run_with(scenario, &Options { trace: trace.to_owned(), until: None })
+    run_with(scenario, &Options { trace: Some(trace.to_owned()), until: None })
 }
 
 fn run_with(scenario: &Scenario, options: &Options) -> Result<Outcome, Error> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.arg("child").arg(&options.trace);
+    command.arg("child");
+    if let Some(directory) = &options.trace {
+        command.arg("--trace").arg(directory);
+    }
     if let Some(signature) = &options.until {
         command.arg("--until").arg(signature);
     }

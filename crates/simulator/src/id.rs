@@ -51,6 +51,7 @@ pub const PUBLISH_VERSION: &str = "app.oam.dev/publishVersion";
 pub const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
 /// The annotation with the deadline after which the manager rolls an Application back.
 pub const AUTO_ROLLBACK: &str = "app.stanchion.dev/auto-rollback";
+pub const AUTO_ROLLBACK_PERIOD: &str = "app.stanchion.dev/auto-rollback-period";
 /// The annotation of an Application that runs an earlier version without a change of its spec.
 pub const HOLD: &str = "app.stanchion.dev/hold";
 /// The label that stops the rollouts and the healing of an Application.
@@ -115,7 +116,7 @@ pub const EDITED: &str = "edited";
 pub const ANY: &str = "*";
 
 /// An object's name, written as `Kind/namespace/name` or `Kind/name`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct Id {
     pub kind: String,

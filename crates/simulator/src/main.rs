@@ -9,7 +9,7 @@
 //! - Wall time comes from the crate `clock`, and all other time from Tokio. `clippy.toml` rejects other sources.
 //! - The crate `test-kit` defines the C function `getrandom`, from which UIDs, jitter and the order of hash maps come.
 //! - The store's writer is a task, and requests and admission reviews pass through memory, with seeded latencies.
-//! - Every run is traced, because tracing creates hash maps, which consume random numbers and so change the schedule.
+//! - Only a replay is traced, so tracing must not draw a random number or create a hash map. `run --twice` checks that.
 //! - Each run has its own process.
 //!
 //! A trace contains the host's name, so it differs between machines.
@@ -92,7 +92,7 @@ fn execute(command: Command) -> Result<bool, Error> {
     match command {
         Command::Run(sweep) => sweep.run(),
         Command::Seed { seed, signature, no_shrink, selection, output } => {
-            let mut scenario = generate::generate(seed, &selection.groups()).scenario;
+            let mut scenario = generate::generate(seed, &selection.allowed()).scenario;
             let violations = if no_shrink { Vec::new() } else { child::run(&scenario, None)?.violations };
             if let Some(violation) = violations.iter().find(|violation| violation.signature.contains(&signature)) {
                 scenario = shrink::scenario(&scenario, &violation.signature)?;

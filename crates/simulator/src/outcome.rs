@@ -4,9 +4,10 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
     /// The first violation of each signature.
     pub violations: Vec<Violation>,
@@ -15,6 +16,8 @@ pub struct Outcome {
     pub counters: BTreeMap<String, u64>,
     /// The rejected operations, the waits that held no write, and the kinds of fault that never hit.
     pub ineffective: Vec<String>,
+    /// A hash of the commits and their order, which tells whether two runs were the same.
+    pub digest: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +55,12 @@ impl Report {
 
     pub fn note_step(&self) {
         self.0.lock().steps += 1;
+    }
+
+    /// Adds a commit to the digest.
+    pub fn note_commit(&self, commit: impl Hash) {
+        let digest = &mut self.0.lock().digest;
+        *digest = BuildHasherDefault::<DefaultHasher>::new().hash_one((*digest, commit));
     }
 
     /// Returns whether a fault has hit.

@@ -18,7 +18,8 @@ const STACK: usize = 64 << 20;
 #[derive(Clone, clap::Args)]
 pub struct Options {
     /// An empty directory for the trace
-    pub trace: PathBuf,
+    #[arg(long)]
+    pub trace: Option<PathBuf>,
     /// The signature of a violation that ends the run
     #[arg(long)]
     pub until: Option<String>,
@@ -58,7 +59,9 @@ fn start_log(report: &Report) {
 
 async fn simulate(scenario: &Scenario, options: &Options, report: &Report) -> Result<(), Error> {
     let mut session = Session::new(World::start(scenario, report.clone()).await?).await?;
-    session.trace_to(&options.trace)?;
+    if let Some(directory) = &options.trace {
+        session.trace_to(directory)?;
+    }
     let is_finished = || options.until.as_deref().is_some_and(|signature| report.has_violation(signature));
     for step in &scenario.steps {
         report.note_step();

@@ -106,7 +106,9 @@ impl Session {
         let run = Run { store: id.clone(), id, started, pid: 0, fault_rules: Vec::new() };
         std::fs::create_dir_all(directory)?;
         let writer = trace::Writer::create(directory, run, TRACE_BYTES)?;
-        self.world.server.start_trace(Tracer::new(writer, Box::new(|_| false))?);
+        // The key of its masks is random, and each thread has its own sequence.
+        let creation = std::thread::spawn(|| Tracer::new(writer, Box::new(|_| false)));
+        self.world.server.start_trace(creation.join().map_err(|_| "failed to create the tracer")??);
         self.trace = Some(directory.to_owned());
         Ok(())
     }
@@ -461,10 +463,11 @@ impl Session {
     }
 
     async fn observe(&mut self) -> Result<(), Error> {
-        let Session { mirror, oracles, episode, last_commit, history, waits, .. } = self;
+        let Session { mirror, oracles, episode, last_commit, history, waits, report, .. } = self;
         mirror
             .catch_up(|state, commit| {
                 *last_commit = (Instant::now(), Some(commit.id.clone()));
+                report.note_commit((state.revision, &commit.id, commit.after.as_deref().map(uid)));
                 history.note_commit(state, commit);
                 oracles.commit(state, commit);
                 episode.iter_mut().for_each(|episode| episode.commit(commit));

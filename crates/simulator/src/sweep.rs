@@ -1,6 +1,6 @@
 //! Runs many seeds, and summarizes their outcomes.
 
-use crate::generate::{self, Generated, Group};
+use crate::generate::{self, Allowed, Generated, Group};
 use crate::outcome::{Outcome, Violation};
 use crate::output::Output;
 use crate::scenario::Scenario;
@@ -24,7 +24,7 @@ pub struct Sweep {
     /// Then run this many variants of the seeds that have reached the rarest decisions, with other faults and waits
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     variants: usize,
-    /// Run each seed twice, and fail if the traces differ
+    /// Repeat each seed twice with a trace, and fail if the runs differ
     #[arg(long)]
     twice: bool,
     /// Only list the failures
@@ -39,7 +39,7 @@ pub struct Sweep {
     output: Output,
 }
 
-/// The groups from which mixed worlds are composed.
+/// The parts from which scenarios are composed.
 #[derive(clap::Args)]
 pub struct Selection {
     /// Compose mixed worlds from these groups; by default, from all
@@ -48,12 +48,17 @@ pub struct Selection {
     /// Leave these groups out
     #[arg(long, value_name = "GROUP,...", value_delimiter = ',', hide_possible_values = true)]
     without: Vec<Group>,
+    /// Run only these episodes in the workload `episodes`; by default, all take turns
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', hide_possible_values = true)]
+    #[arg(value_parser = Vec::from_iter(generate::episode_names()))]
+    episodes: Vec<String>,
 }
 
 impl Selection {
-    pub fn groups(&self) -> Vec<Group> {
+    pub fn allowed(&self) -> Allowed {
         let all = if self.groups.is_empty() { Group::value_variants() } else { &self.groups };
-        all.iter().copied().filter(|group| !self.without.contains(group)).collect()
+        let groups = all.iter().copied().filter(|group| !self.without.contains(group)).collect();
+        Allowed { groups, episodes: self.episodes.clone() }
     }
 }
 
@@ -74,7 +79,7 @@ impl Sweep {
     /// Returns whether no seed has a violation that is not known.
     pub fn run(&self) -> Result<bool, Error> {
         let jobs = self.jobs.map_or_else(std::thread::available_parallelism, Ok)?.get();
-        let allowed = self.selection.groups();
+        let allowed = self.selection.allowed();
         let is_selected = |seed: &u64| self.workload.as_deref().is_none_or(|it| it == generate::workload_name(*seed));
         let seeds = (self.from..=u64::MAX).filter(is_selected).take(self.seeds.get());
         let run = |seed| {
@@ -86,7 +91,7 @@ impl Sweep {
         };
         let mut runs = child::in_parallel(jobs, seeds, run)?;
         runs.extend(child::in_parallel(jobs, variants(&runs, self.variants).into_iter(), run)?);
-        print_summary(&runs, &allowed);
+        print_summary(&runs, &allowed.groups);
 
         let failures: Vec<_> = runs.iter().filter_map(|run| Some((run.seed, run.new_violations().next()?))).collect();
         if let Some((seed, violation)) = failures.first().filter(|_| !self.no_shrink) {
@@ -103,10 +108,13 @@ impl Sweep {
 
 fn run_twice(scenario: &Scenario) -> Result<Outcome, Error> {
     let [first, second] = [tempfile::tempdir()?, tempfile::tempdir()?];
-    let mut outcome = child::run_with_trace(scenario, first.path())?;
+    let mut outcome = child::run(scenario, None)?;
+    let traced = child::run_with_trace(scenario, first.path())?;
     child::run_with_trace(scenario, second.path())?;
     if read_trace(first.path())? != read_trace(second.path())? {
         outcome.violations.insert(0, Violation::new("not deterministic", "two runs wrote different traces"));
+    } else if traced != outcome {
+        outcome.violations.insert(0, Violation::new("not deterministic", "the trace has changed the run"));
     }
     Ok(outcome)
 }

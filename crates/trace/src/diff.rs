@@ -5,7 +5,7 @@ use crate::record::Change;
 use confidential::{Exposure, mentions_secret};
 use object::{Map, Value, json};
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 /// The limits on the changes of one object.
@@ -236,8 +236,10 @@ fn identified<'v>(items: &'v [Value], key: &'static str) -> impl Iterator<Item =
 }
 
 /// Returns the items by `key`, if it identifies each of them.
-fn index<'v>(items: &'v [Value], key: &'static str) -> Option<HashMap<Cow<'v, str>, &'v Value>> {
-    let index: HashMap<_, _> = identified(items, key).collect();
+///
+/// A new hash map would change the order of the later ones, and so a traced simulation would differ from the run that it repeats.
+fn index<'v>(items: &'v [Value], key: &'static str) -> Option<BTreeMap<Cow<'v, str>, &'v Value>> {
+    let index: BTreeMap<_, _> = identified(items, key).collect();
     (index.len() == items.len()).then_some(index)
 }
 

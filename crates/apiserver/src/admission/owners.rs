@@ -7,7 +7,7 @@ use crate::api::response::Outcome;
 use crate::auth::authorize::{self, Decision};
 use crate::registry::catalogue::{Catalogue, Resource};
 use object::Value;
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Guards owner references.
@@ -106,7 +106,7 @@ pub(crate) fn needs_delete(old: Option<&Value>, new: &Value) -> bool {
 pub(crate) fn newly_blocking<'o>(old: Option<&Value>, new: &'o Value) -> Vec<&'o Value> {
     let uid = |reference| Value::str_at(reference, &["uid"]);
     let old = old.map(references).unwrap_or_default();
-    let blocking: HashSet<_> = old.iter().filter(|reference| blocks(reference)).map(uid).collect();
+    let blocking: BTreeSet<_> = old.iter().filter(|reference| blocks(reference)).map(uid).collect();
     references(new)
         .iter()
         .filter(|reference| blocks(reference) && !blocking.contains(&reference.str_at(&["uid"])))

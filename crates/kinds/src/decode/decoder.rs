@@ -12,7 +12,7 @@ use object::internal::key::{order, same};
 use object::json::ordered::Ordered;
 use object::{Map, Value, json};
 use std::borrow::Cow;
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// The maximum number of reported issues, as upstream.
@@ -272,7 +272,7 @@ impl Decoder {
         // Rounding is part of defaulting, which RuntimeClasses do not have.
         let rounds = quantities && self.structure != "Overhead";
         let go_name = value_of(go_name);
-        let mut seen: HashSet<CompactString> = HashSet::new();
+        let mut seen: BTreeSet<CompactString> = BTreeSet::new();
         let members = members.into_iter();
         let mut out: Vec<(CompactString, Value)> = Vec::with_capacity(members.size_hint().0);
         out.extend(before.and_then(into_map).into_iter().flatten());

@@ -20,7 +20,7 @@ use compact_str::CompactString;
 use events::{Event, Events};
 use fast::Fast;
 use scalar::{key_name, scalar};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How much the aliases of a document may add, as [`weight`] has it. Beyond that it is a bomb.
 const MAX_ALIASED: usize = 100_000;
@@ -166,7 +166,7 @@ enum Open<'t> {
     Object {
         members: Vec<(CompactString, Value)>,
         /// The keys so far.
-        names: HashSet<CompactString>,
+        names: BTreeSet<CompactString>,
         key: Option<Key>,
         /// The line on which the value of the last key starts.
         value_line: usize,
@@ -240,7 +240,7 @@ impl<'t> Reader<'t> {
                     continue;
                 }
                 Event::MappingStart(anchor) => {
-                    let (members, names) = (Vec::new(), HashSet::new());
+                    let (members, names) = (Vec::new(), BTreeSet::new());
                     let object = Open::Object { members, names, key: None, value_line: line, anchor };
                     self.enter(&mut open, line, object)?;
                     continue;

@@ -44,18 +44,25 @@ pub fn claim_spec() -> Value {
     json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": CLAIM_SIZE}}})
 }
 
-/// Returns a Job whose Pod runs for some seconds.
+/// Returns a Job whose Pod runs for some seconds, and which is deleted then.
 pub fn job(path: &str, seconds: u32) -> Value {
+    let mut job = lasting_job(path, seconds);
+    job["spec"]["ttlSecondsAfterFinished"] = 0.into();
+    job
+}
+
+/// Returns a Job whose Pod runs for some seconds, and which stays afterwards.
+pub fn lasting_job(path: &str, seconds: u32) -> Value {
     let template = json!({
         "metadata": {"annotations": {"simulated.stanchion.dev/run-for": format!("{seconds}s")}},
         "spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "job:1"}]},
     });
-    object("Job", path, json!({"spec": {"ttlSecondsAfterFinished": 0, "template": template}}))
+    object("Job", path, json!({"spec": {"template": template}}))
 }
 
 /// Returns a Job that a chart runs for some events. Helm would miss the result of one with a TTL.
 pub fn hook(name: &str, events: &str) -> Value {
-    annotated(object("Job", name, json!({"spec": {"template": job(name, 1)["spec"]["template"]}})), HOOK, events)
+    annotated(lasting_job(name, 1), HOOK, events)
 }
 
 /// Returns a Job that fails at its first attempt.
@@ -82,6 +89,18 @@ pub fn workload(kind: &str, name: &str, image: &str) -> Value {
     let labels = json!({"app": name});
     let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": image}]}});
     object(kind, name, json!({"spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}}))
+}
+
+/// Returns the volume of a Pod that mounts the claim `data`.
+pub fn data_volume() -> Value {
+    json!({"name": "data", "persistentVolumeClaim": {"claimName": "data"}})
+}
+
+/// Returns the Deployment `web` with some volumes.
+pub fn mounting(volumes: &[Value]) -> Value {
+    let mut web = workload("Deployment", "web", "web:1");
+    web["spec"]["template"]["spec"]["volumes"] = volumes.into();
+    web
 }
 
 /// Returns a Deployment whose Pods never start.

@@ -27,6 +27,15 @@ pub struct Generated {
     pub scenario: Scenario,
 }
 
+/// The parts from which scenarios may be composed.
+#[derive(Default)]
+pub struct Allowed {
+    /// A mixed world has a random subset of these.
+    pub groups: Vec<Group>,
+    /// The names of some episodes, or none for all.
+    pub episodes: Vec<String>,
+}
+
 pub fn workload_names() -> Vec<&'static str> {
     WORKLOADS.iter().map(|workload| workload.name).chain([MIXED, EPISODES]).collect()
 }
@@ -40,12 +49,12 @@ pub fn workload_name(seed: u64) -> &'static str {
     }
 }
 
-/// Returns the scenario of a seed. A mixed world has a random subset of the `allowed` groups.
-pub fn generate(seed: u64, allowed: &[Group]) -> Generated {
+/// Returns the scenario of a seed.
+pub fn generate(seed: u64, allowed: &Allowed) -> Generated {
     let (groups, scenario) = match Kind::of(seed) {
-        Kind::Mixed => mixed::scenario(seed, allowed),
+        Kind::Mixed => mixed::scenario(seed, &allowed.groups),
         Kind::Focused(workload) => (Vec::new(), focused::scenario(seed, workload)),
-        Kind::Episodes { turn } => (Vec::new(), episodes::scenario(seed, turn)),
+        Kind::Episodes { turn } => (Vec::new(), episodes::scenario(seed, turn, &allowed.episodes)),
     };
     Generated { workload: workload_name(seed), groups, scenario }
 }
@@ -103,7 +112,8 @@ mod tests {
             step => matches!(step, Step::Do(..) | Step::Race(..) | Step::Await(..)).into(),
         };
         for seed in 0..64 {
-            let scenario = generate(seed, Group::value_variants()).scenario;
+            let scenario =
+                generate(seed, &Allowed { groups: Group::value_variants().to_vec(), ..Allowed::default() }).scenario;
             assert!(scenario.steps.iter().map(operations).sum::<usize>() >= 20);
             assert_eq!(serde_json::from_str::<Scenario>(&scenario.to_text()).unwrap(), scenario);
         }
@@ -121,7 +131,7 @@ mod tests {
     fn the_first_64_seeds_have_every_episode_and_each_makes_a_promise() {
         let mut promising = BTreeSet::new();
         let mut current = String::new();
-        for step in (0..64).flat_map(|seed| generate(seed, &[]).scenario.steps) {
+        for step in (0..64).flat_map(|seed| generate(seed, &Allowed::default()).scenario.steps) {
             match step {
                 Step::Episode(name) => current = name,
                 Step::Expect(_) => _ = promising.insert(current.clone()),
@@ -136,7 +146,8 @@ mod tests {
         let allowed = [Group::Permits, Group::Moves];
         let mut seen = BTreeSet::new();
         for seed in (0..40).step_by(2) {
-            let Generated { groups, scenario, .. } = generate(seed, &allowed);
+            let Generated { groups, scenario, .. } =
+                generate(seed, &Allowed { groups: allowed.to_vec(), ..Allowed::default() });
             assert!(!scenario.to_text().contains("core.oam.dev"), "seed {seed} has an Application");
             seen.extend(groups);
         }

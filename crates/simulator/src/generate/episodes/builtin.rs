@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::with_condition;
 use super::script::Script;
 use crate::generate::manifests::{
-    claim, config_map, failing, job, never_starting, object, pod, stateful_set, workload,
+    claim, config_map, data_volume, failing, job, never_starting, object, pod, stateful_set, workload,
 };
 use crate::id::{ANY, CLAIM, FINALIZER, Id};
 use crate::scenario::{Operation, Step, User};
@@ -57,9 +57,8 @@ fn claim_retention(script: &mut Script) {
 /// A deleted claim remains until no Pod mounts it.
 fn mounted_claim(script: &mut Script) {
     script.exclude_restore();
-    let volumes = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
     let mut web = pod(&script.path("web"), "web:1");
-    web["spec"]["volumes"] = volumes;
+    web["spec"]["volumes"] = json!([data_volume()]);
     let data = script.id(CLAIM, "data");
     script.prepare([claim(&script.path("data")), web]);
     script.expect(&script.id("Pod", "web"), json!({"status": {"phase": "Running"}}));

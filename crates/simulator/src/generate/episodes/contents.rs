@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::{APPLICATION, Parent, REPLICATION, Removal, claims, database, password};
 use super::script::Script;
 use crate::generate::manifests::{
-    annotated, claim, claim_of, custom_kind, namespace, object, stateful_set, volume, workload,
+    annotated, claim, claim_of, custom_kind, data_volume, mounting, namespace, object, stateful_set, volume,
 };
 use crate::id::{CLAIM, CONFIRM, Id, KEEP, MAX_COUNT};
 use crate::scenario::{Decision, Operation, Step, User};
@@ -103,9 +103,7 @@ fn mounted_password(script: &mut Script) {
         true => json!({"name": "password", "secret": {"secretName": "password"}}),
         false => json!({"name": "password", "projected": {"sources": [{"secret": {"name": "password"}}]}}),
     };
-    let mut web = script.placed(workload("Deployment", "web", "web:1"));
-    web["spec"]["template"]["spec"]["volumes"] =
-        json!([source, {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+    let web = script.placed(mounting(&[source, data_volume()]));
     let [used, unused] = ["password", "unused"].map(|name| password(script, name));
     parent.deploy(script, &[used.clone(), unused.clone()]);
     script.prepare([data, web]);

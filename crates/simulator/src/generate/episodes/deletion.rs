@@ -5,7 +5,8 @@ use super::parent::{APPLICATION, Parent, REPLICATION, Removal, claims, database,
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{
-    annotated, claim, claim_of, config_map, custom_kind, namespace, object, policy, volume, workload,
+    annotated, claim, claim_of, config_map, custom_kind, data_volume, mounting, namespace, object, policy, volume,
+    workload,
 };
 use crate::id::{self, CLAIM, Id, KEEP, MANAGED_BY, PUBLISH_VERSION};
 use crate::scenario::{Operation, Promise, Step, User};
@@ -211,10 +212,8 @@ fn replaced_objects(script: &mut Script) {
 fn used_claim(script: &mut Script) {
     let parent = Parent::pick(script);
     let data = claims(script, ["data"]);
-    let mut web = script.placed(workload("Deployment", "web", "web:1"));
+    let mut web = script.placed(mounting(&[data_volume()]));
     web["spec"]["replicas"] = 0.into();
-    web["spec"]["template"]["spec"]["volumes"] =
-        json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
     parent.deploy(script, &data);
     script.prepare([web]);
     parent.withdraw(script);

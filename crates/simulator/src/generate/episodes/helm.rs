@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::{in_phase, shop, shop_ids, versioned, with_condition};
 use super::script::{Script, seconds};
 use crate::generate::manifests::{
-    annotated, chart, claim, component, config_map, failing, hook, job, object, policy, stateful_set,
+    annotated, chart, claim, component, config_map, failing, hook, lasting_job, object, policy, stateful_set,
 };
 use crate::id::{CLAIM, EDITED, Id, RESOURCE_POLICY};
 use crate::scenario::{Decision, Operation, Promise, Step, User};
@@ -255,8 +255,7 @@ fn repeated_upgrade(script: &mut Script) {
 fn released_job(script: &mut Script) {
     script.exclude_restore();
     let (application, settings) = shop_ids(script);
-    let mut migration = job("migration", 2);
-    migration["spec"].as_object_mut().and_then(|spec| spec.remove("ttlSecondsAfterFinished"));
+    let migration = lasting_job("migration", 2);
     let id = script.id("Job", "migration");
     for version in ["1", "2"] {
         script.apply(release(script, version, std::slice::from_ref(&migration)));

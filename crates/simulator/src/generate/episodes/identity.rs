@@ -172,7 +172,12 @@ fn moved_loan(script: &mut Script) {
     script.give_away(&script.second_namespace());
     script.never(&loan, json!({"data": {"version": "2"}}));
     script.apply_as_member(parent.declaring(&objects(script, "2")));
-    parent.withdraw(script);
+    if script.dice.percent(50) {
+        parent.withdraw(script);
+    } else {
+        script.act(User::Admin, Operation::Force(parent.id.clone()));
+        script.expect_existence(&parent.id, false);
+    }
 }
 
 /// A member's Application is subject to the quotas and the protection of its tenant.

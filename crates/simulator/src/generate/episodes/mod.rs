@@ -89,20 +89,23 @@ pub fn names() -> impl Iterator<Item = &'static str> {
     ordinary().chain(restores::EPISODES).map(|episode| episode.name)
 }
 
-/// Returns the episodes that follow those of the earlier turns, in a random order.
-pub fn scenario(seed: u64, turn: u64) -> Scenario {
+/// Returns the episodes that follow those of the earlier turns, in a random order. `names` restricts them unless it is empty.
+pub fn scenario(seed: u64, turn: u64, names: &[String]) -> Scenario {
     let (mut dice, mut schedule) = super::dice(seed);
     // Episodes wait a lot, and two idle replicas cost four times as much as the manager inside the server.
     let topology = dice.pick(&[Topology::InServer, Topology::InServer, Topology::Replicas]);
     let semantics = dice.pick(&[Semantics::V0_4, Semantics::V0_5]);
     let faults = schedule.pick(&[0, 60, 60]);
-    let ordinary = Vec::from_iter(ordinary());
-    let mut chosen = Vec::from_iter((turn * PER_SEED..).take(PER_SEED as usize).map(|slot| *cyclic(&ordinary, slot)));
+    let is_allowed = |episode: &&Episode| names.is_empty() || names.iter().any(|name| name == episode.name);
+    let ordinary = Vec::from_iter(ordinary().filter(is_allowed));
+    let restoring = Vec::from_iter(restores::EPISODES.iter().filter(is_allowed));
+    let slots = (turn * PER_SEED..).take(ordinary.len().min(PER_SEED as usize));
+    let mut chosen = Vec::from_iter(slots.map(|slot| *cyclic(&ordinary, slot)));
     dice.shuffle(&mut chosen);
     // A restore is part of the first episode, so that the backup has only its objects.
-    let has_own_restore = turn % 4 != 1;
+    let has_own_restore = !restoring.is_empty() && (turn % 4 != 1 || chosen.is_empty());
     if has_own_restore {
-        chosen.insert(0, cyclic(restores::EPISODES, turn - (turn + 2) / 4));
+        chosen.insert(0, *cyclic(&restoring, turn - (turn + 2) / 4));
     }
     let mut retains_volumes = dice.percent(25);
     let mut steps = Vec::new();

@@ -7,7 +7,9 @@ use super::parent::{
 use super::script::{Script, blindness, outage, seconds};
 use crate::generate::applied;
 use crate::generate::manifests::{annotated, claim, component, config_map, never_starting, object, policy, workload};
-use crate::id::{AUTO_ROLLBACK, CLAIM, EDITED, HOLD, Id, PAUSE, PUBLISH_VERSION, WAIT_FOR_HEALTH};
+use crate::id::{
+    AUTO_ROLLBACK, AUTO_ROLLBACK_PERIOD, CLAIM, EDITED, HOLD, Id, PAUSE, PUBLISH_VERSION, WAIT_FOR_HEALTH,
+};
 use crate::scenario::{Operation, Promise, Step, User};
 use serde_json::{Value, json};
 
@@ -170,9 +172,8 @@ fn rollback_period(script: &mut Script) {
     script.exclude_restore();
     let (application, settings) = shop_ids(script);
     let data = script.id(CLAIM, "data");
-    let version = |script: &Script, version, web| {
-        annotated(guarded(script, version, web), "app.stanchion.dev/auto-rollback-period", "200s")
-    };
+    let version =
+        |script: &Script, version, web| annotated(guarded(script, version, web), AUTO_ROLLBACK_PERIOD, "200s");
     let mut first = version(script, "1", web("1"));
     first["spec"]["components"][0] =
         component("settings", vec![config_map("settings", json!({"version": "1"})), claim("data")]);
@@ -267,7 +268,7 @@ fn stopped_workload(script: &mut Script) {
         web["spec"].as_object_mut().and_then(|spec| spec.remove("replicas"));
         let components = [versioned("settings", version), component("main", [&[web], others].concat())];
         let manifest = annotated(shop(script, json!({"components": components})), AUTO_ROLLBACK, "30s");
-        annotated(manifest, "app.stanchion.dev/auto-rollback-period", "5m")
+        annotated(manifest, AUTO_ROLLBACK_PERIOD, "5m")
     };
     let scale = |script: &mut Script, replicas: u32| {
         script.patch(&script.id("Deployment", "web"), json!({"spec": {"replicas": replicas}}));

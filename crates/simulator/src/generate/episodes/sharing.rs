@@ -15,6 +15,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("waiting-heir", waiting_heir),
     Episode::new("moved-data", moved_data),
     Episode::new("contended-data", contended_data),
+    Episode::new("forced-handover", forced_handover),
     Episode::new("suspended-heir", suspended_heir),
     Episode::new("shared-protection", shared_protection),
 ];
@@ -130,6 +131,23 @@ fn contended_data(script: &mut Script) {
         script.stays(&Id::of(&data[0]));
     }
     old.withdraw(script);
+}
+
+/// A forced deletion leaves the data that the manager would leave to another parent.
+fn forced_handover(script: &mut Script) {
+    let old = Parent::new(script, APPLICATION, "old");
+    let data = [claim(&script.path("data"))];
+    old.deploy(script, &data);
+    if script.is_strict() && script.dice.percent(70) {
+        let new = Parent::new(script, APPLICATION, "new");
+        script.apply(new.declaring(&data));
+        script.expect(&new.id, in_phase("workflowFailed"));
+    } else {
+        Parent::new(script, REPLICATION, "new").deploy(script, &data);
+    }
+    script.stays(&Id::of(&data[0]));
+    script.act(User::Admin, Operation::Force(old.id.clone()));
+    script.expect_existence(&old.id, false);
 }
 
 /// Shared data waits for an Application that declares it, even while that waits for an approval.

@@ -3,7 +3,7 @@
 use super::Episode;
 use super::parent::{cue_definition, deployment_of, in_phase, plain_shop, shop, shop_ids, versioned};
 use super::script::{Script, seconds};
-use crate::generate::manifests::{annotated, claim, component, config_map, job, object};
+use crate::generate::manifests::{annotated, claim, component, config_map, lasting_job, object};
 use crate::id::{EDITED, Id};
 use crate::scenario::{Choice, Operation, User};
 use serde_json::{Value, json};
@@ -134,8 +134,7 @@ fn external_workflow(script: &mut Script) {
 fn scheduled_restart(script: &mut Script) {
     script.exclude_restore();
     let (application, _) = shop_ids(script);
-    let mut report = job("report", 2);
-    report["spec"].as_object_mut().and_then(|spec| spec.remove("ttlSecondsAfterFinished"));
+    let report = lasting_job("report", 2);
     let id = script.id("Job", "report");
     let manifest = shop(script, json!({"components": [component("report", vec![report])]}));
     script.apply(annotated(manifest, "app.oam.dev/restart-workflow", "8m"));

@@ -3,7 +3,7 @@
 use super::Episode;
 use super::parent::{APPLICATION, Parent, REPLICATION, Removal, claims, database, password};
 use super::script::{Script, outage, seconds};
-use crate::generate::manifests::{annotated, claim, claim_of, namespace, object, volume, workload};
+use crate::generate::manifests::{annotated, claim, claim_of, data_volume, mounting, namespace, object, volume};
 use crate::id::{CLAIM, CONFIRM, GENERATED, Id, TENANT};
 use crate::scenario::{Decision, Fault, Operation, Step, User};
 use serde_json::{Value, json};
@@ -81,9 +81,7 @@ fn terminating_claim(script: &mut Script) {
     script.exclude_restore();
     let parent = Parent::pick(script);
     let [data] = claims(script, ["data"]);
-    let mut web = script.placed(workload("Deployment", "web", "web:1"));
-    web["spec"]["template"]["spec"]["volumes"] =
-        json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+    let web = script.placed(mounting(&[data_volume()]));
     let objects = [data, web];
     parent.deploy(script, &objects);
     script.delete(&Id::of(&objects[0]));
@@ -139,12 +137,7 @@ fn orphaned_volume(script: &mut Script) {
 
 /// Returns a Deployment that mounts the claim `data`, and reads the Secret `password`.
 fn consumer(script: &Script) -> Value {
-    let mut web = script.placed(workload("Deployment", "web", "web:1"));
-    web["spec"]["template"]["spec"]["volumes"] = json!([
-        {"name": "data", "persistentVolumeClaim": {"claimName": "data"}},
-        {"name": "password", "secret": {"secretName": "password"}},
-    ]);
-    web
+    script.placed(mounting(&[data_volume(), json!({"name": "password", "secret": {"secretName": "password"}})]))
 }
 
 /// With `--semantics 0.5`, an edit deletes neither the claim nor the Secret of a workload that remains.

@@ -4,7 +4,7 @@ use super::Episode;
 use super::parent::{APPLICATION, deployment_of, failing_step, in_phase, shop, versioned};
 use super::script::{Script, seconds};
 use crate::generate::applied;
-use crate::generate::manifests::{annotated, component, custom_kind, failing, job, object, workload};
+use crate::generate::manifests::{annotated, component, custom_kind, failing, job, lasting_job, object, workload};
 use crate::id::WAIT_FOR_HEALTH;
 use crate::scenario::{Choice, Operation, Point, Promise, Step, User};
 use serde_json::{Value, json};
@@ -207,8 +207,7 @@ fn workload_health(script: &mut Script) {
 /// A Job that has finished and was deleted runs again after a restart, and not before.
 fn restarted_job(script: &mut Script) {
     script.exclude_restore();
-    let mut migration = job("migration", 2);
-    migration["spec"].as_object_mut().and_then(|spec| spec.remove("ttlSecondsAfterFinished"));
+    let migration = lasting_job("migration", 2);
     let id = script.id("Job", "migration");
     script.apply(shop(script, json!({"components": [component("migration", vec![migration])]})));
     script.expect(&id, json!({"status": {"succeeded": 1}}));
