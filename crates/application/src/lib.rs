@@ -41,6 +41,7 @@ pub use controller::{Controller, Options};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::admission::validation::validate_with_warnings;
+    pub use crate::api::error::Error as AdmissionError;
     pub use crate::api::semantics::{ConflictingSemantics, Semantics};
     pub use crate::api::suggestion::did_you_mean;
 

@@ -5,6 +5,7 @@ use object::Value;
 use runtime::admission::{Request, rule};
 
 use super::Checks;
+use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS};
 use crate::api::metadata::Object;
 use crate::api::names;
@@ -35,6 +36,12 @@ fn kind_of(request: &Request<'_>) -> Option<DefinitionKind> {
 ///
 /// If discovery fails.
 pub async fn mutate(client: &Client, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+    Ok(default_workload(client, request, object).await?)
+}
+
+/// Runs [`mutate`], and returns an error that shows whether it is transient.
+#[doc(hidden)]
+pub async fn default_workload(client: &Client, request: &Request<'_>, object: &mut Value) -> Result<bool, Error> {
     let keeps = |path: &[&str]| request.old.is_some_and(|old| old.at(path) == object.at(path));
     // A client that never set the type does not update it with the kind.
     let is_stale = keeps(&workload::TYPE) && request.old.and_then(workload::declared) != workload::declared(object);
@@ -58,6 +65,12 @@ pub async fn mutate(client: &Client, request: &Request<'_>, object: &mut Value) 
 ///
 /// The reason for rejecting the write. A compilation error has its line.
 pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, checks: Checks) -> Result<(), String> {
+    Ok(check(client, request, object, checks).await?)
+}
+
+/// Runs [`validate`], and returns an error that shows whether it is transient.
+#[doc(hidden)]
+pub async fn check(client: &Client, request: &Request<'_>, object: &Value, checks: Checks) -> Result<(), Error> {
     let version = object.annotation(names::DEFINITION_REVISION);
     let is_same = |old: &Value| old.spec() == object.spec() && old.annotation(names::DEFINITION_REVISION) == version;
     let Some(of) = kind_of(request).filter(|_| !request.old.is_some_and(is_same)) else { return Ok(()) };
@@ -70,9 +83,9 @@ pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, ch
             Ok(Vec::new())
         }
     });
-    for (api_version, kind) in compiled.await.map_err(failed)?? {
+    for (api_version, kind) in compiled.await.map_err(|error| failed(error.to_string()))?? {
         if workload::served(client, &api_version, &kind).await.map_err(failed)?.is_none() {
-            return Err(format!("resource type not found on cluster: {api_version}/{kind}"));
+            return Err(format!("resource type not found on cluster: {api_version}/{kind}").into());
         }
     }
     if let Some(given) = object.str_at(&workload::TYPE).filter(|it| !["", workload::AUTODETECT].contains(it))
@@ -82,14 +95,15 @@ pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, ch
         let expected = workload::type_of(&resource);
         return Err(format!(
             "spec.workload.type: must be {expected:?} to match spec.workload.definition, not {given:?}"
-        ));
+        )
+        .into());
     }
     if let Some(name) = version.map(|version| revisions::revision_name(object.name(), version))
         && let Some(revision) =
             client.api(&DEFINITION_REVISIONS).find(request.namespace, &name).await.map_err(failed)?
         && !revisions::holds(of, &revision, object)
     {
-        return Err(revisions::immutable(&name));
+        return Err(revisions::immutable(&name).into());
     }
     Ok(())
 }
@@ -101,6 +115,6 @@ fn is_of_addon(definition: &Value) -> bool {
     definition.annotation(names::ADDON).is_some() || owners.any(|name| name.starts_with("addon-"))
 }
 
-fn failed(error: impl std::fmt::Display) -> String {
-    format!("failed to validate the definition: {error}")
+fn failed(error: impl Into<Error>) -> Error {
+    Error::within("failed to validate the definition", error)
 }

@@ -64,7 +64,7 @@ impl Error {
     }
 
     /// Returns whether the same attempt may succeed later without any change, as after a timeout.
-    pub(crate) fn is_transient(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             Error::Client(source) | Error::Request { source, .. } => is_transient(source),
             Error::Tracker { source, .. } => is_transient(source) || source.is_already_exists(),

@@ -5,7 +5,7 @@ use crate::boundary::{application_inputs, values_warnings};
 use crate::families::Families;
 use crate::retention;
 use application::admission::{Checks, definitions, identity, is_application, revisions};
-use application::internal::{Restrictions, confinement};
+use application::internal::{AdmissionError, Restrictions, confinement};
 use client::Client;
 use client::cache::Monitor;
 use keeper::internal::prune::Rules;
@@ -257,7 +257,10 @@ impl Admission {
                 disowned.map_err(|error| Rejection::Unavailable(format!("failed to read the owner: {error}")))?;
         }
         if is_definition {
-            return Ok(Box::pin(definitions::mutate(self.client()?, request, object)).await? || changed);
+            return Ok(Box::pin(definitions::default_workload(self.client()?, request, object))
+                .await
+                .map_err(rejection)?
+                || changed);
         }
         if self.authenticates && is_application(request) {
             let review = Box::pin(identity::keeps_author(self.client()?, request, object)).await;
@@ -322,11 +325,11 @@ impl Admission {
         }
         if let Some(object) = object.filter(|_| self.families.applications) {
             if definitions::is_definition(request) {
-                Box::pin(definitions::validate(self.client()?, request, object, self.checks)).await?;
+                Box::pin(definitions::check(self.client()?, request, object, self.checks)).await.map_err(rejection)?;
             } else if is_application(request) {
                 let validating =
                     application::internal::validate_with_warnings(self.client()?, request, object, self.checks);
-                context.warnings.extend(Box::pin(validating).await.map_err(String::from)?);
+                context.warnings.extend(Box::pin(validating).await.map_err(rejection)?);
             } else if revisions::replaces_record(request, object)
                 && self.user.get().is_some_and(|own| own != request.user)
             {
@@ -368,4 +371,9 @@ impl Admission {
     pub fn validate(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
         self.tenancy.validate(request, object)
     }
+}
+
+/// Returns the response to an error. A denial is final to a client, so a failed read must not look like one.
+fn rejection(error: AdmissionError) -> Rejection {
+    if error.is_transient() { Rejection::Unavailable(error.into()) } else { Rejection::Denied(error.into()) }
 }

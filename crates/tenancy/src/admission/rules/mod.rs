@@ -45,11 +45,13 @@ struct Denial {
     /// The reason of the event.
     reason: &'static str,
     message: String,
+    /// Whether a read has failed, so that the same write may succeed later.
+    is_transient: bool,
 }
 
 impl From<String> for Denial {
     fn from(message: String) -> Self {
-        Denial { reason: "AdmissionFailed", message }
+        Denial { reason: "AdmissionFailed", message, is_transient: false }
     }
 }
 
@@ -61,20 +63,21 @@ impl From<Unparsable> for Denial {
 
 impl From<Denial> for Rejection {
     fn from(denial: Denial) -> Self {
-        Rejection::Denied(denial.message)
+        if denial.is_transient { Rejection::Unavailable(denial.message) } else { Rejection::Denied(denial.message) }
     }
 }
 
 impl From<client::Error> for Denial {
     fn from(error: client::Error) -> Self {
-        format!("failed to check the tenant's restrictions: {error}").into()
+        let is_transient = keeper::internal::is_transient(&error);
+        Denial { is_transient, ..format!("failed to check the tenant's restrictions: {error}").into() }
     }
 }
 
 type Check<T = ()> = Result<T, Denial>;
 
 fn deny<T>(reason: &'static str, message: impl Into<String>) -> Check<T> {
-    Err(Denial { reason, message: message.into() })
+    Err(Denial { reason, message: message.into(), is_transient: false })
 }
 
 /// A write within a tenant.
