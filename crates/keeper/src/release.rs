@@ -19,7 +19,7 @@ use crate::needs::Linkable;
 use crate::plan::{self, DELETING, Heirs, Sharing, Target};
 use crate::policy::Deletion;
 use crate::promise::{self, Declarer};
-use crate::prune::{Guard, NAMESPACE, Reason, governs_access, is_generated};
+use crate::prune::{Guard, KEEP, NAMESPACE, Reason, governs_access, is_generated};
 use crate::removal::links::mounted;
 use crate::removal::{
     Cause, Content, Contents, Dependents, Facts, Need, Ownership, Standing, Verdict, contains, decide, has_contents,
@@ -426,10 +426,15 @@ impl Work<'_> {
         let (id, manager) = (&target.item.identity, target.manager);
         // After a restore, only the labels lead back to the object, so they must not go before the fields.
         let forgets_last = verdict == Verdict::Withdraw && self.ends_access(verdict, &id.object());
-        let (operations, fields) = match forgets_last {
+        let (mut operations, fields) = match forgets_last {
             true => (tracking::reprotect(live, self.parent, false, false), true),
             false => plan::disowning(verdict, live, target, *sharing),
         };
+        // An Application that also manages the data does not know the policy that keeps it.
+        let is_kept_data = verdict == Verdict::Orphan && facts.is_kept && facts.content == Content::Data;
+        if is_kept_data && self.parent.family == Family::Replications && managed::has_application(live) {
+            tracking::add(live, "annotations", KEEP, "true", &mut operations);
+        }
         let restoring = if fields { Box::pin(self.plan_restoration(id, live, manager)).await? } else { Vec::new() };
         let mut latest = None;
         if !(operations.is_empty() && restoring.is_empty()) {
