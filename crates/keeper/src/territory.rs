@@ -50,6 +50,19 @@ pub async fn is_labelled(client: &Client, name: &str) -> Result<bool, Error> {
     Ok(namespace.is_some_and(|namespace| namespace.label(TENANT_LABEL).or(namespace.label(FORMER_TENANT)).is_some()))
 }
 
+/// Returns whether the labels of two namespaces name the same tenant.
+///
+/// # Errors
+///
+/// A request fails.
+pub async fn share_tenant(client: &Client, first: &str, second: &str) -> Result<bool, Error> {
+    let api = client.api(&NAMESPACES);
+    let (Some(first), Some(second)) = (api.find("", first).await?, api.find("", second).await?) else {
+        return Ok(false);
+    };
+    Ok(first.label(TENANT_LABEL).is_some_and(|tenant| second.label(TENANT_LABEL) == Some(tenant)))
+}
+
 /// Returns whether clean-up has to wait in a namespace of a Tenant.
 pub fn is_cordoned(namespace: &Value, tenant: &Value) -> bool {
     (tenant.sub("spec").flag("cordoned") || namespace.label(CORDONED) == Some("true")) && !is_terminating(namespace)

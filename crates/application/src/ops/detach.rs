@@ -13,7 +13,7 @@ use crate::tracker::{Entry, ResourceKey, Trackers};
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, Patch, PatchParams};
 use keeper::internal::prune::Guard;
-use keeper::internal::removal::Verdict;
+use keeper::internal::removal::{Heir, Verdict};
 use object::{Value, map};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -162,8 +162,14 @@ impl<'a> Plan<'a> {
         let fleet = Fleet::read(self.client, connector, secret.namespace()).await?;
         let mut losses = Vec::new();
         for owner in self.owners().await? {
-            let garbage = owner.garbage(&fleet).await?;
-            losses.extend(garbage.losses(&garbage.decide(&owner.guard)));
+            let mut garbage = owner.garbage(&fleet).await?;
+            // The Applications that share an object all leave the cluster, and the last one deletes it.
+            garbage.items.iter_mut().for_each(|item| item.facts.heir = Heir::None);
+            for loss in garbage.losses(&garbage.decide(&owner.guard)) {
+                if !losses.contains(&loss) {
+                    losses.push(loss);
+                }
+            }
         }
         Ok(losses)
     }

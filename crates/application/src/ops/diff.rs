@@ -476,7 +476,7 @@ async fn simulate(
 }
 
 impl From<Forecast> for Diff {
-    fn from(Forecast { changes, outlook, mut warnings, is_uncertain, has_rivals, .. }: Forecast) -> Diff {
+    fn from(Forecast { changes, outlook, mut warnings, is_uncertain, is_pruning_uncertain, .. }: Forecast) -> Diff {
         let mut differences = Vec::new();
         for Change { entry, effect, before, after, .. } in changes {
             let object = located(&entry);
@@ -492,6 +492,6 @@ impl From<Forecast> for Diff {
             }
         }
         warnings.extend(outlook);
-        Diff { differences, warnings, is_uncertain: is_uncertain || has_rivals }
+        Diff { differences, warnings, is_uncertain: is_uncertain || is_pruning_uncertain }
     }
 }

@@ -16,7 +16,7 @@ use crate::api::view::StatusView;
 use crate::dispatch::located;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
-use crate::gc::garbage::{Found, Garbage};
+use crate::gc::garbage::{Found, Garbage, Item};
 use crate::helm;
 use crate::tracker::{Entry, Tracker, Trackers};
 use crate::version::period;
@@ -34,8 +34,8 @@ pub(super) struct Forecast {
     pub losses: Vec<String>,
     /// Whether a new version has parts that cannot be compared in advance.
     pub is_uncertain: bool,
-    /// Whether other Applications may prevent a deletion.
-    pub has_rivals: bool,
+    /// Whether other Applications, or settings that are not visible, may change what happens to data.
+    pub is_pruning_uncertain: bool,
 }
 
 /// The version after whose success garbage is collected.
@@ -176,6 +176,7 @@ impl Forecast {
         if is_inferred && self.changes.len() > known {
             let warning = "the manager's settings for the deletion guard are not visible, so the defaults are assumed";
             self.warnings.push(warning.to_owned());
+            self.is_pruning_uncertain |= garbage.items.iter().any(Item::is_guarded);
         }
         Ok(())
     }
@@ -192,7 +193,7 @@ impl Forecast {
         let rivals = renderer.find_rivals(application, others, garbage, guard).await?;
         let (certain, doubtful): (Vec<_>, Vec<_>) = rivals.into_iter().partition(|rival| rival.is_certain);
         for item in doubtful.iter().filter_map(|rival| garbage.items.get(rival.position)) {
-            self.has_rivals = true;
+            self.is_pruning_uncertain = true;
             let object = located(&item.entry);
             self.warnings.push(format!("{object} may stay instead, because another Application may want it"));
         }
@@ -221,7 +222,7 @@ impl Forecast {
         map! {
             "changes" => self.changes.iter().map(Change::to_value).collect::<Vec<_>>(),
             "outlook" => self.outlook.clone(),
-            "uncertain" => self.is_uncertain || self.has_rivals || self.changes.iter().any(is_unknown),
+            "uncertain" => self.is_uncertain || self.is_pruning_uncertain || self.changes.iter().any(is_unknown),
             "warnings" => self.warnings.clone(),
         }
         .into()

@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
-use keeper::internal::Survey;
 use keeper::internal::prune::Guard;
 use keeper::internal::removal::Facts;
+use keeper::internal::{Survey, territory};
 use object::Value;
 use runtime::status::{is_deleted, is_observed};
 use tokio::sync::OnceCell;
@@ -165,7 +165,7 @@ impl Renderer<'_> {
             let may_inherit = doomed.has_heirs && may_share(application);
             if !(may_inherit || doomed.has_contenders)
                 || !is_worth_awaiting(application, doomed.is_data)
-                || !self.may_join(application, doomed.entry)
+                || !self.may_join(application, doomed.entry).await?
             {
                 continue;
             }
@@ -187,13 +187,19 @@ impl Renderer<'_> {
     }
 
     /// Returns whether an Application can reach an object. A tenant's member must not delay deletions outside the tenant.
-    fn may_join(&self, application: &Value, entry: &Entry) -> bool {
-        let tenant = |namespace: &str| self.fleet.tenant_of(namespace).map(|tenant| tenant.name);
-        match tenant(application.namespace()) {
-            _ if !is_confined(application) => true,
-            Some(own) => Some(own) == tenant(&entry.identity.namespace),
-            // Only the manager knows the tenants.
-            None => self.fleet.is_preview() && application.namespace() == entry.identity.namespace,
+    async fn may_join(&self, application: &Value, entry: &Entry) -> client::Result<bool> {
+        let (home, namespace) = (application.namespace(), entry.identity.namespace.as_str());
+        if !is_confined(application) || namespace.is_empty() {
+            return Ok(!is_confined(application));
+        }
+        if !self.fleet.is_preview() {
+            let tenant = |namespace: &str| self.fleet.tenant_of(namespace).map(|tenant| tenant.name);
+            return Ok(tenant(home).is_some_and(|own| Some(own) == tenant(namespace)));
+        }
+        // A command has no caches, and its user may not see the namespaces.
+        match territory::share_tenant(self.client, home, namespace).await {
+            Err(error) if error.is_forbidden() => Ok(home == namespace),
+            shared => shared,
         }
     }
 

@@ -15,7 +15,7 @@ pub const EPISODES: &[Episode] = &[
     Episode::new("waiting-heir", waiting_heir),
     Episode::new("moved-data", moved_data),
     Episode::new("contended-data", contended_data),
-    Episode::new("forced-handover", forced_handover),
+    Episode::in_tenant("forced-handover", forced_handover),
     Episode::new("suspended-heir", suspended_heir),
     Episode::new("shared-protection", shared_protection),
 ];
@@ -140,8 +140,13 @@ fn forced_handover(script: &mut Script) {
     old.deploy(script, &data);
     if script.is_strict() && script.dice.percent(70) {
         let new = Parent::new(script, APPLICATION, "new");
-        script.apply(new.declaring(&data));
-        script.expect(&new.id, in_phase("workflowFailed"));
+        let mut manifest = new.declaring(&data);
+        if script.dice.percent(50) {
+            manifest["metadata"]["namespace"] = script.second_namespace().into();
+        }
+        let author = script.dice.pick(&[User::Admin, User::Member]);
+        script.act(author, Operation::Apply(manifest.clone()));
+        script.expect(&Id::of(&manifest), in_phase("workflowFailed"));
     } else {
         Parent::new(script, REPLICATION, "new").deploy(script, &data);
     }
