@@ -1,9 +1,9 @@
 //! Runs scenarios in child processes, so that no run can influence another.
 
-use crate::Error;
 use crate::outcome::{Outcome, Violation};
 use crate::run::Options;
 use crate::scenario::Scenario;
+use crate::{Error, lint};
 use parking_lot::Mutex;
 use std::io::Write;
 use std::path::Path;
@@ -23,6 +23,7 @@ pub fn run_with_trace(scenario: &Scenario, trace: &Path) -> Result<Outcome, Erro
 }
 
 fn run_with(scenario: &Scenario, options: &Options) -> Result<Outcome, Error> {
+    lint::check(scenario).map_err(|why| format!("the scenario of seed {} is invalid: {why}", scenario.seed))?;
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("child");
     if let Some(directory) = &options.trace {

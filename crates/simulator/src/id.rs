@@ -165,27 +165,87 @@ impl Id {
 
     /// Returns the group version of a kind that the generated users write.
     pub fn api_version(&self) -> &'static str {
-        match self.kind.as_str() {
-            "Namespace" | "ConfigMap" | "Secret" | "PersistentVolumeClaim" | "Pod" | "Service" | "Node" => "v1",
-            "ServiceAccount" | "ResourceQuota" | "PersistentVolume" => "v1",
-            "Ingress" | "NetworkPolicy" => "networking.k8s.io/v1",
-            "HorizontalPodAutoscaler" => "autoscaling/v2",
-            "StorageClass" => "storage.k8s.io/v1",
-            CRD => "apiextensions.k8s.io/v1",
-            "Database" | "Tuning" | "Queue" | "Workspace" => "simulator.test/v1",
-            "Restore" => "velero.io/v1",
-            "Lease" => "coordination.k8s.io/v1",
-            "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
-            "Job" | "CronJob" => "batch/v1",
-            "PriorityClass" => "scheduling.k8s.io/v1",
-            "RoleBinding" | "ClusterRole" => "rbac.authorization.k8s.io/v1",
-            "Application" | "ApplicationRevision" | "ComponentDefinition" => "core.oam.dev/v1beta1",
-            "TraitDefinition" | "PolicyDefinition" | "WorkflowStepDefinition" => "core.oam.dev/v1beta1",
-            "Policy" | "Workflow" => "core.oam.dev/v1alpha1",
-            _ => "capsule.clastix.io/v1beta2",
+        self.group().map_or(CAPSULE, |group| group.version)
+    }
+
+    /// Checks that the kind is known, and that the ID has a namespace exactly if its objects do.
+    pub fn check(&self) -> Result<(), String> {
+        let group = self.group().ok_or_else(|| format!("{self} has an unknown kind"))?;
+        match (group.namespaced.contains(&self.kind.as_str()), self.namespace.is_empty()) {
+            (true, true) => Err(format!("{self} lacks its namespace")),
+            (false, false) => Err(format!("{self} has a namespace, but its kind is cluster-scoped")),
+            _ => Ok(()),
         }
     }
+
+    fn group(&self) -> Option<&'static Group> {
+        GROUPS.iter().find(|group| group.namespaced.iter().chain(group.cluster_scoped).any(|kind| *kind == self.kind))
+    }
 }
+
+/// The kinds of one API group that scenarios can name.
+struct Group {
+    version: &'static str,
+    namespaced: &'static [&'static str],
+    cluster_scoped: &'static [&'static str],
+}
+
+const CAPSULE: &str = "capsule.clastix.io/v1beta2";
+
+const GROUPS: &[Group] = &[
+    Group {
+        version: "v1",
+        namespaced: &["ConfigMap", "Secret", CLAIM, "Pod", "Service", "ServiceAccount", "ResourceQuota"],
+        cluster_scoped: &["Namespace", "Node", "PersistentVolume"],
+    },
+    Group {
+        version: "apps/v1",
+        namespaced: &["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"],
+        cluster_scoped: &[],
+    },
+    Group { version: "batch/v1", namespaced: &["Job", "CronJob"], cluster_scoped: &[] },
+    Group { version: "autoscaling/v2", namespaced: &["HorizontalPodAutoscaler"], cluster_scoped: &[] },
+    Group { version: "networking.k8s.io/v1", namespaced: &["Ingress", "NetworkPolicy"], cluster_scoped: &[] },
+    Group { version: "rbac.authorization.k8s.io/v1", namespaced: &["RoleBinding"], cluster_scoped: &["ClusterRole"] },
+    Group { version: "discovery.k8s.io/v1", namespaced: &["EndpointSlice"], cluster_scoped: &[] },
+    Group { version: "coordination.k8s.io/v1", namespaced: &["Lease"], cluster_scoped: &[] },
+    Group { version: "scheduling.k8s.io/v1", namespaced: &[], cluster_scoped: &["PriorityClass"] },
+    Group { version: "storage.k8s.io/v1", namespaced: &[], cluster_scoped: &["StorageClass"] },
+    Group { version: "apiextensions.k8s.io/v1", namespaced: &[], cluster_scoped: &[CRD] },
+    Group { version: "velero.io/v1", namespaced: &["Restore"], cluster_scoped: &[] },
+    Group {
+        version: "simulator.test/v1",
+        namespaced: &["Database", "Tuning", "Queue"],
+        cluster_scoped: &["Workspace"],
+    },
+    Group { version: "core.oam.dev/v1alpha1", namespaced: &["Policy", "Workflow"], cluster_scoped: &[] },
+    Group {
+        version: "core.oam.dev/v1beta1",
+        namespaced: &[
+            "Application",
+            "ApplicationRevision",
+            "ComponentDefinition",
+            "TraitDefinition",
+            "PolicyDefinition",
+            "WorkflowStepDefinition",
+        ],
+        cluster_scoped: &["ResourceTracker"],
+    },
+    Group {
+        version: CAPSULE,
+        namespaced: &["TenantResource", "ResourcePermit", "ResourcePermitTemplate", "ResourcePoolClaim", "CustomQuota"],
+        cluster_scoped: &[
+            "Tenant",
+            "TenantOwner",
+            "CapsuleConfiguration",
+            "GlobalTenantResource",
+            "GlobalResourcePermitTemplate",
+            "ResourcePool",
+            "GlobalCustomQuota",
+            "GlobalResourceQuota",
+        ],
+    },
+];
 
 impl fmt::Display for Id {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

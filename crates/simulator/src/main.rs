@@ -21,6 +21,7 @@ mod dice;
 mod generate;
 mod id;
 mod known;
+mod lint;
 mod oracle;
 mod outcome;
 mod output;
@@ -92,7 +93,8 @@ fn execute(command: Command) -> Result<bool, Error> {
     match command {
         Command::Run(sweep) => sweep.run(),
         Command::Seed { seed, signature, no_shrink, selection, output } => {
-            let mut scenario = generate::generate(seed, &selection.allowed()).scenario;
+            let allowed = selection.allowed(Some(generate::workload_name(seed)))?;
+            let mut scenario = generate::generate(seed, &allowed).scenario;
             let violations = if no_shrink { Vec::new() } else { child::run(&scenario, None)?.violations };
             if let Some(violation) = violations.iter().find(|violation| violation.signature.contains(&signature)) {
                 scenario = shrink::scenario(&scenario, &violation.signature)?;

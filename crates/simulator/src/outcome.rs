@@ -7,6 +7,9 @@ use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
 
+/// The prefix of the counter for an episode that a fault has ended early.
+pub const INTERRUPTED: &str = "interrupted episode ";
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
     /// The first violation of each signature.

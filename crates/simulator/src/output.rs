@@ -1,6 +1,6 @@
 //! Saves and replays single scenarios with their traces.
 
-use crate::outcome::Outcome;
+use crate::outcome::{INTERRUPTED, Outcome};
 use crate::scenario::Scenario;
 use crate::{Error, child};
 use std::path::{Path, PathBuf};
@@ -33,6 +33,12 @@ impl Output {
         }
         let (outcome, trace) = self.run(&scenario, &file.file_stem().unwrap_or_default().to_string_lossy())?;
         print_outcome(&outcome, &trace);
+        let interrupted = outcome.counters.keys().find_map(|name| name.strip_prefix(INTERRUPTED));
+        if let Some(episode) = interrupted.filter(|_| outcome.violations.is_empty()) {
+            return Err(
+                format!("a rejection has ended the episode {episode}, so its later promises were not checked").into()
+            );
+        }
         let count = outcome.ineffective.len();
         if outcome.violations.is_empty() && count > scenario.ineffective {
             return Err(format!(r#"steps had no effect; if that is intended, set "ineffective": {count}"#).into());

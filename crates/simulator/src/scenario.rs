@@ -99,6 +99,7 @@ pub enum Actor {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub enum Step {
     Do(User, Operation),
     /// Performs an `Apply` or a `Rollback` of an Application with `--wait`, which continues during the following steps.

@@ -5,7 +5,7 @@ use crate::oracle::convergence::{History, View, view};
 use crate::oracle::{Episode, Oracles, Ticket};
 use crate::outcome::Report;
 use crate::scenario::{Choice, Fault, Operation, Order, Point, Promise, Step, User, Wait, variant};
-use crate::state::{Mirror, State};
+use crate::state::{Commit, Mirror, State};
 use crate::user::{self, Accepted, Terminal};
 use crate::world::World;
 use crate::world::network::Held;
@@ -287,6 +287,11 @@ impl Session {
         self.wait(Wait::Recovery).await?;
         let mut pending = backup::take(self.state(), order);
         pending.retain(|object| !lacks.contains(&Id::of(object)));
+        // The new cluster has no commit that shows the loss.
+        for id in lacks {
+            let loss = Commit { id: id.clone(), before: None, after: None };
+            self.episode.iter_mut().for_each(|episode| episode.commit(&loss));
+        }
         self.world.stop();
         sleep(downtime).await;
         let world = World::start(&self.world.scenario, self.report.clone()).await?;

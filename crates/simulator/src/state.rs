@@ -135,11 +135,19 @@ impl Mirror {
     }
 }
 
+/// Returns whether a state can contain an object.
+pub fn is_mirrored(id: &Id) -> bool {
+    !is_skipped(&format!("/{}/{}", id.resource(), id.name))
+}
+
+fn is_skipped(key: &str) -> bool {
+    let is_among = |parts: &[&str]| parts.iter().any(|part| key.contains(part));
+    is_among(&SKIPPED) || is_among(&MOSTLY_SKIPPED) && !key.contains("simulator")
+}
+
 /// Returns the object in a stored value, unless no oracle reads its kind.
 fn parse(key: &str, bytes: &Bytes) -> Result<Option<Arc<Value>>, Error> {
-    let is_among = |parts: &[&str]| parts.iter().any(|part| key.contains(part));
-    let is_skipped = is_among(&SKIPPED) || is_among(&MOSTLY_SKIPPED) && !key.contains("simulator");
-    if is_skipped || !key.starts_with("/registry/") {
+    if is_skipped(key) || !key.starts_with("/registry/") {
         return Ok(None);
     }
     let stored = Stored::read(bytes.clone()).ok_or_else(|| format!("failed to read the value of {key}"))?;

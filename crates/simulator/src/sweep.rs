@@ -55,10 +55,21 @@ pub struct Selection {
 }
 
 impl Selection {
-    pub fn allowed(&self) -> Allowed {
+    /// Returns the selected parts. Fails if a flag would have no effect on the `workload`, where `None` stands for all.
+    pub fn allowed(&self, workload: Option<&str>) -> Result<Allowed, Error> {
+        if !self.episodes.is_empty() && workload != Some(generate::EPISODES) {
+            return Err("--episodes applies only to the workload episodes".into());
+        }
+        let has_groups = !self.groups.is_empty() || !self.without.is_empty();
+        if has_groups && workload.is_some_and(|name| name != generate::MIXED) {
+            return Err("--groups and --without apply only to the workload mixed".into());
+        }
         let all = if self.groups.is_empty() { Group::value_variants() } else { &self.groups };
-        let groups = all.iter().copied().filter(|group| !self.without.contains(group)).collect();
-        Allowed { groups, episodes: self.episodes.clone() }
+        let groups = Vec::from_iter(all.iter().copied().filter(|group| !self.without.contains(group)));
+        if !Group::PARENTS.iter().any(|parent| groups.contains(parent)) {
+            return Err(format!("the groups need one of {}", names(Group::PARENTS.iter())).into());
+        }
+        Ok(Allowed { groups, episodes: self.episodes.clone() })
     }
 }
 
@@ -79,7 +90,7 @@ impl Sweep {
     /// Returns whether no seed has a violation that is not known.
     pub fn run(&self) -> Result<bool, Error> {
         let jobs = self.jobs.map_or_else(std::thread::available_parallelism, Ok)?.get();
-        let allowed = self.selection.allowed();
+        let allowed = self.selection.allowed(self.workload.as_deref())?;
         let is_selected = |seed: &u64| self.workload.as_deref().is_none_or(|it| it == generate::workload_name(*seed));
         let seeds = (self.from..=u64::MAX).filter(is_selected).take(self.seeds.get());
         let run = |seed| {
@@ -90,6 +101,9 @@ impl Sweep {
             Ok(run)
         };
         let mut runs = child::in_parallel(jobs, seeds, run)?;
+        if runs.len() < self.seeds.get() {
+            return Err("there are not enough seeds from --from on".into());
+        }
         runs.extend(child::in_parallel(jobs, variants(&runs, self.variants).into_iter(), run)?);
         print_summary(&runs, &allowed.groups);
 

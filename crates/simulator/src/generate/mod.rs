@@ -14,8 +14,8 @@ pub use episodes::names as episode_names;
 use focused::{WORKLOADS, Workload};
 pub use mixed::Group;
 
-const MIXED: &str = "mixed";
-const EPISODES: &str = "episodes";
+pub const MIXED: &str = "mixed";
+pub const EPISODES: &str = "episodes";
 
 /// Seeds that differ by a multiple of this have the same world and users, but other faults, waits and latencies.
 const VARIANT: u64 = 1_000_000_000_000;
@@ -114,6 +114,7 @@ mod tests {
         for seed in 0..64 {
             let scenario =
                 generate(seed, &Allowed { groups: Group::value_variants().to_vec(), ..Allowed::default() }).scenario;
+            assert_eq!(crate::lint::check(&scenario), Ok(()));
             assert!(scenario.steps.iter().map(operations).sum::<usize>() >= 20);
             assert_eq!(serde_json::from_str::<Scenario>(&scenario.to_text()).unwrap(), scenario);
         }

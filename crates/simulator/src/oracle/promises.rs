@@ -2,7 +2,7 @@
 
 use crate::Error;
 use crate::id::{ANY, Id, is_terminating};
-use crate::outcome::Report;
+use crate::outcome::{INTERRUPTED, Report};
 use crate::scenario::{Promise, Step, Wait, variant};
 use crate::state::{Commit, State};
 use serde_json::Value;
@@ -47,7 +47,7 @@ impl Episode {
     /// Notes an unexpected response. Only a fault excuses it.
     pub fn note_rejection(&mut self, rejection: &str) {
         if self.is_disturbed {
-            self.report.count(format!("interrupted episode {}", self.name));
+            self.report.count(format!("{INTERRUPTED}{}", self.name));
             self.end();
         } else {
             self.violate(rejection);

@@ -30,6 +30,29 @@ fn a_run_that_tests_nothing_is_an_error() {
 }
 
 #[test]
+fn a_replay_that_skips_a_promise_is_an_error() {
+    let fault = r#"{"Episode": "name"}, {"Inject": {"Crash": {"seconds": 1}}}"#;
+    let interrupted =
+        format!(r#"{fault}, {{"Expect": {{"Rejects": ["Admin", {{"Delete": "Tenant/solar"}}, "protected"]}}}}"#);
+    let invisible = r#"{"Episode": "name"}, {"Expect": {"Is": ["Lease/default/leader", null]}}"#;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (steps, message) in [(interrupted.as_str(), "promises were not checked"), (invisible, "step 2: the oracles")] {
+        let scenario = format!(r#"{{"seed": 1, "topology": "InServer", "target": "Manager", "steps": [{steps}]}}"#);
+        std::fs::write(&file, scenario).unwrap();
+        let (code, output) = simulate(&["replay", file.path().to_str().unwrap()]);
+        assert!(code == Some(2) && output.contains(message), "{output}");
+    }
+}
+
+#[test]
+fn a_selection_without_an_effect_is_an_error() {
+    for flags in ["--groups charts", "--episodes moved-data", "--workload episodes --groups permits"] {
+        let arguments = Vec::from_iter(["run", "--seeds", "1"].into_iter().chain(flags.split(' ')));
+        assert_eq!(simulate(&arguments).0, Some(2), "{flags}");
+    }
+}
+
+#[test]
 fn a_run_names_the_groups_that_it_leaves_out() {
     let (code, output) = simulate(&["run", "--workload", "mixed", "--groups", "permits", "--seeds", "1"]);
     let omitted = output.lines().find_map(|line| line.strip_prefix("groups that were not run: ")).unwrap_or_default();
