@@ -180,12 +180,14 @@ impl Permits {
     }
 }
 
-/// Queues the permits of a namespace whose tenant changes, and those of the tenant that it has left.
+/// Queues the permits of a namespace whose tenant changes or whose deletion begins, and those of the tenant that it has had.
 pub(crate) fn follow_namespaces(shared: &Arc<Shared>, queue: &Queue) {
     let (weak, queue) = (Arc::downgrade(shared), queue.clone());
     shared.tenancy.namespaces.subscribe(move |change| {
         let [old, new] = [&change.old, &change.new].map(|it| it.as_ref().and_then(|it| it.label(TENANT_LABEL)));
-        let Some(shared) = weak.upgrade().filter(|_| old != new && change.new.is_some()) else { return };
+        let [was_ending, is_ending] = [&change.old, &change.new].map(|it| it.as_deref().is_some_and(is_terminating));
+        let is_changed = old != new || is_ending && !was_ending;
+        let Some(shared) = weak.upgrade().filter(|_| is_changed && change.new.is_some()) else { return };
         let remaining = old.map(|former| shared.tenancy.all_namespaces(former)).unwrap_or_default();
         for namespace in remaining.iter().map(|it| it.name()).chain([change.object().name()]) {
             shared.permits.in_namespace(namespace).iter().for_each(|permit| queue.add(client::cache::key(permit)));
