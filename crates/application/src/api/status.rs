@@ -62,7 +62,7 @@ pub struct Status {
     /// The fields that have been set so far.
     pub fields: Map,
     now: Timestamp,
-    /// The conditions that were removed. A failure that returns unchanged has had no transition.
+    /// The conditions that were removed or replaced. A failure that returns unchanged has had no transition.
     dropped: Vec<Value>,
 }
 
@@ -99,7 +99,7 @@ impl Status {
             condition.into()
         });
         match known {
-            Some(known) => *known = condition,
+            Some(known) => self.dropped.push(std::mem::replace(known, condition)),
             None => conditions.push(condition),
         }
     }
