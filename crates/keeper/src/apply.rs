@@ -367,6 +367,10 @@ impl Work<'_> {
         if let Some(restoring) = self.restoring(item)
             && live.is_none_or(|live| matches!(restoring, Restoring::Reassigned(_)) && is_foreign(live))
         {
+            // The object can arrive and lose its place before the next attempt. Without a policy, it would then be orphaned.
+            let mut item = item.clone();
+            item.state.anticipate(desired.policy);
+            let item = &item;
             let wait = |why: &dyn std::fmt::Display| {
                 let waiting = self.failed(item.clone(), &format!("waiting for the object, because {why}"));
                 Some(Done { retry_after: Some(self.retry_delay(item)), ..waiting })
