@@ -63,6 +63,8 @@ pub struct Session {
     held: Option<Held>,
     /// The commands that wait. Each returns the revision of the store at which it has succeeded.
     waits: JoinSet<(Ticket, Option<Revision>)>,
+    /// The command that has begun to wait last.
+    last_wait: Option<Ticket>,
     declared: BTreeMap<Id, Declaration>,
     /// The time and the object of the last commit.
     last_commit: (Instant, Option<Id>),
@@ -85,6 +87,7 @@ impl Session {
             episode: None,
             held: None,
             waits: JoinSet::new(),
+            last_wait: None,
             declared: BTreeMap::new(),
             last_commit: (Instant::now(), None),
             disturbed_until: Instant::now(),
@@ -176,6 +179,7 @@ impl Session {
     }
 
     async fn perform_and_wait(&mut self, user: User, operation: &Operation) -> Result<(), Error> {
+        self.last_wait = None;
         let Some(Accepted { seen, request: Some(request), .. }) = self.perform(user, operation).await? else {
             return Ok(());
         };
@@ -185,6 +189,7 @@ impl Session {
             return Ok(());
         }
         let ticket = self.oracles.begin_wait(&self.mirror.state, &id);
+        self.last_wait = Some(ticket);
         let client = self.world.client(user);
         let store = self.world.server.store().clone();
         let semantics = self.world.scenario.semantics.name().parse()?;
@@ -287,11 +292,7 @@ impl Session {
         self.wait(Wait::Recovery).await?;
         let mut pending = backup::take(self.state(), order);
         pending.retain(|object| !lacks.contains(&Id::of(object)));
-        // The new cluster has no commit that shows the loss.
-        for id in lacks {
-            let loss = Commit { id: id.clone(), before: None, after: None };
-            self.episode.iter_mut().for_each(|episode| episode.commit(&loss));
-        }
+        lacks.iter().for_each(|id| self.note_lost(id));
         self.world.stop();
         sleep(downtime).await;
         let world = World::start(&self.world.scenario, self.report.clone()).await?;
@@ -331,7 +332,14 @@ impl Session {
         Ok(())
     }
 
-    fn note_not_restored(&self, id: &Id, error: &Error) {
+    /// Shows an object that a restore has lost to the episode. The new cluster has no commit for that.
+    fn note_lost(&mut self, id: &Id) {
+        let loss = Commit { id: id.clone(), before: None, after: None };
+        self.episode.iter_mut().for_each(|episode| episode.commit(&loss));
+    }
+
+    fn note_not_restored(&mut self, id: &Id, error: &Error) {
+        self.note_lost(id);
         if [CLAIM, "Secret"].contains(&id.kind.as_str()) {
             self.report.violate(format!("not restored: {}", id.kind), format!("{id} was rejected: {error}"));
         } else {
@@ -468,7 +476,7 @@ impl Session {
     }
 
     async fn observe(&mut self) -> Result<(), Error> {
-        let Session { mirror, oracles, episode, last_commit, history, waits, report, .. } = self;
+        let Session { mirror, oracles, episode, last_commit, history, waits, last_wait, report, .. } = self;
         mirror
             .catch_up(|state, commit| {
                 *last_commit = (Instant::now(), Some(commit.id.clone()));
@@ -481,7 +489,9 @@ impl Session {
         while let Some(ended) = waits.try_join_next() {
             let (ticket, success) = ended?;
             oracles.end_wait(&mirror.state, ticket, success);
-            episode.iter_mut().for_each(|episode| episode.end_wait(success.is_some()));
+            if let Some(episode) = episode.as_mut().filter(|_| *last_wait == Some(ticket)) {
+                episode.end_wait(success.is_some());
+            }
         }
         Ok(())
     }

@@ -259,7 +259,11 @@ impl Ledger {
             self.rolled_back.remove(id);
         }
         if id.kind == "Namespace" && commit.before.is_some() && commit.changes_label(TENANT) {
-            let claims = self.entries.iter_mut().filter(|(claim, _)| claim.kind == CLAIM && claim.namespace == id.name);
+            // A parent that moves leaves its claims in another tenant too.
+            let is_parted =
+                |claim: &Id, entry: &Entry| entry.records.keys().chain([claim]).any(|it| it.namespace == id.name);
+            let claims =
+                self.entries.iter_mut().filter(|(claim, entry)| claim.kind == CLAIM && is_parted(claim, entry));
             claims.for_each(|(_, entry)| entry.may_remain = true);
         }
         if let Some(parent) = &commit.after {

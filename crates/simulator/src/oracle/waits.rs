@@ -10,7 +10,7 @@ use crate::scenario::Semantics;
 use store::Revision;
 
 /// Identifies one command that waits.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub struct Ticket(usize);
 
 #[derive(Default)]
