@@ -10,6 +10,7 @@ use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::metadata::Object;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::definition::catalog::Catalogue;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, named};
 use crate::gc::garbage::Garbage;
@@ -132,7 +133,11 @@ pub(super) async fn find_remains(
 ) -> Result<(Garbage, Vec<Rival>), Error> {
     let found = Garbage::find(writer, trackers, Occasion::Deleting, &guard.rules).await;
     let garbage = found.map_err(|error| Error::Rejected(error.to_string()))?;
-    let (catalogue, _) = namespaced::catalogue(client, application.namespace(), &[]).await?;
+    let catalogue = match namespaced::catalogue(client, application.namespace(), &[]).await {
+        // An Application that cannot be rendered may want any data, which then stays.
+        Err(Error::Request(error)) if error.is_forbidden() => Catalogue::offline(&[]),
+        read => read?.0,
+    };
     let renderer = Renderer { client, catalogue: &catalogue, fleet: writer.fleet, actor: None };
     let others = namespaced::applications(client, application.namespace());
     let rivals = Box::pin(renderer.find_rivals(application, others, &garbage, guard)).await?;
