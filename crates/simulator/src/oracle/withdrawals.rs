@@ -59,7 +59,9 @@ fn is_spared(&Facts { state, ledger, .. }: &Facts, id: &Id, entry: &Entry, objec
     let mut holds = entry.records.keys().filter_map(|parent| state.get(parent)).flat_map(held);
     // Under the rules of 0.5, a parent orphans data that another one may declare, as any chart may.
     let is_contended = ledger.semantics == Semantics::V0_5 && ledger.has_had_chart && is_orphan(object);
+    // A replication can still create a claim in a namespace that has just left its tenant.
+    let has_left = state.is_or_was_in_tenant(&id.namespace) && state.tenant_of(&id.namespace).is_empty();
     is_foreign
         || holds.any(|hold| hold.uid == uid(object))
-        || id.kind == CLAIM && (annotation(object, KEEP) == "true" || is_contended)
+        || id.kind == CLAIM && (annotation(object, KEEP) == "true" || is_contended || has_left && is_orphan(object))
 }

@@ -202,6 +202,9 @@ fn workload_health(script: &mut Script) {
         script.apply(version(script, number, is_exempt));
         script.expect_version(&script.id("ConfigMap", "settings"), expected);
     }
+    // A Deployment would otherwise miss its deadline during a later step.
+    script.delete(&script.id(APPLICATION, "shop"));
+    script.expect_existence(&script.id(kind, "web"), false);
 }
 
 /// A Job that has finished and was deleted runs again after a restart, and not before.
