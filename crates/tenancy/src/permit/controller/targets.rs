@@ -12,7 +12,10 @@ use crate::resources::{block, boundary, inventory};
 use crate::tenant::identity;
 use client::{Client, Clock};
 use jiff::Timestamp;
+use keeper::Answer;
+use keeper::internal::removal::{Facts, Standing};
 use keeper::internal::{Slice, namespace_of};
+use keeper::internal::{Surroundings, Survey};
 use keeper::{Deletion, Desired, Extent, Identity, Item, Outcome, Run};
 use object::{Value, map};
 use runtime::internal::controller::Error;
@@ -66,7 +69,7 @@ impl Step<'_> {
         }
         let mut items = self.begin(&principal).await?;
         let withdrawn = Vec::from_iter(items.extract_if(.., |item| departed.contains(namespace_of(&item.identity))));
-        let rest = self.release_items(&principal, withdrawn).await?;
+        let rest = self.release_items(&principal, withdrawn, Standing::Departed).await?;
         items.extend(rest.items);
         Item::sort(&mut items);
         let states = |items: &[Item]| Vec::from_iter(items.iter().map(|item| item.state.ready));
@@ -79,16 +82,23 @@ impl Step<'_> {
     /// Deletes or orphans all targets.
     pub(super) async fn release(&self) -> Result<Outcome, Error> {
         let principal = self.principal();
-        self.release_items(&principal, self.begin(&principal).await?).await
+        self.release_items(&principal, self.begin(&principal).await?, Standing::Own).await
     }
 
-    async fn release_items(&self, principal: &Principal, items: Vec<Item>) -> Result<Outcome, Error> {
-        let outcome = self.release_through(&client_of(principal, &self.shared.client), principal, items).await?;
+    /// Releases items whose namespaces had a `standing` when that was decided.
+    async fn release_items(
+        &self,
+        principal: &Principal,
+        items: Vec<Item>,
+        standing: Standing,
+    ) -> Result<Outcome, Error> {
+        let outcome =
+            self.release_through(&client_of(principal, &self.shared.client), principal, items, standing).await?;
         if outcome.release_failures == 0 || *principal == Principal::Manager {
             return Ok(outcome);
         }
         // Revoking the execution account's permissions must not extend the permit.
-        self.release_through(&self.shared.client, principal, outcome.items).await
+        self.release_through(&self.shared.client, principal, outcome.items, standing).await
     }
 
     async fn release_through(
@@ -96,10 +106,12 @@ impl Step<'_> {
         client: &Client,
         principal: &Principal,
         inventory: Vec<Item>,
+        standing: Standing,
     ) -> Result<Outcome, Error> {
         let (shared, parent) = (self.shared, &parent(self.object));
-        let (guard, surroundings) =
-            (shared.keeper.guard(self.object), Neighbourhood::new(shared, self.object, parent, None, principal));
+        let guard = shared.keeper.guard(self.object);
+        let neighbourhood = Neighbourhood::new(shared, self.object, parent, None, principal);
+        let surroundings = AsDecided { neighbourhood: &neighbourhood, standing };
         let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
         let slice = Slice::releasing(&guard, &surroundings, &shared.client);
         Ok(shared.keeper.reconcile_slice(client, run, self, &slice).await?.0)
@@ -192,6 +204,29 @@ pub(crate) fn stored_items(Permit { status, .. }: &Permit) -> Vec<Item> {
         item.state.policy = policy.map(|policy| keeper::Policy { protect: item.state.created, ..policy });
     }
     items
+}
+
+/// Keeps the standing that has led to a release. A namespace can return at once, and its data must then not be deleted as if the
+/// permit had ended.
+struct AsDecided<'a> {
+    neighbourhood: &'a dyn Surroundings,
+    standing: Standing,
+}
+
+impl Surroundings for AsDecided<'_> {
+    fn survey<'a>(&'a self, item: &'a Item, live: &'a Value, facts: Facts, is_overdue: bool) -> Answer<'a, Survey> {
+        Box::pin(async move {
+            let mut survey = self.neighbourhood.survey(item, live, facts, is_overdue).await?;
+            if survey.facts.standing == Standing::Own {
+                survey.facts.standing = self.standing;
+            }
+            Ok(survey)
+        })
+    }
+
+    fn warn(&self, reason: &str, message: &str) {
+        self.neighbourhood.warn(reason, message);
+    }
 }
 
 /// Returns the namespace that a target is in, or that it is.
