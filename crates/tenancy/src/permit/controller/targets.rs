@@ -13,7 +13,7 @@ use crate::tenant::identity;
 use client::{Client, Clock};
 use jiff::Timestamp;
 use keeper::Answer;
-use keeper::internal::removal::{Facts, Standing};
+use keeper::internal::removal::{Facts, Ownership, Standing};
 use keeper::internal::{Slice, namespace_of};
 use keeper::internal::{Surroundings, Survey};
 use keeper::{Deletion, Desired, Extent, Identity, Item, Outcome, Run};
@@ -217,7 +217,8 @@ impl Surroundings for AsDecided<'_> {
     fn survey<'a>(&'a self, item: &'a Item, live: &'a Value, facts: Facts, is_overdue: bool) -> Answer<'a, Survey> {
         Box::pin(async move {
             let mut survey = self.neighbourhood.survey(item, live, facts, is_overdue).await?;
-            if survey.facts.standing == Standing::Own {
+            // The fields that the permit has merged into data are still withdrawn.
+            if (survey.facts.standing, survey.facts.ownership) == (Standing::Own, Ownership::Created) {
                 survey.facts.standing = self.standing;
             }
             Ok(survey)
