@@ -16,7 +16,7 @@ use crate::api::view::StatusView;
 use crate::dispatch::located;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
-use crate::gc::garbage::{Found, Garbage, Item};
+use crate::gc::garbage::{Found, Garbage};
 use crate::helm;
 use crate::tracker::{Entry, Tracker, Trackers};
 use crate::version::period;
@@ -34,7 +34,7 @@ pub(super) struct Forecast {
     pub losses: Vec<String>,
     /// Whether a new version has parts that cannot be compared in advance.
     pub is_uncertain: bool,
-    /// Whether other Applications, or settings that are not visible, may change what happens to data.
+    /// Whether other Applications, or settings that are not visible, may prevent a deletion of data.
     pub is_pruning_uncertain: bool,
 }
 
@@ -143,6 +143,7 @@ impl Forecast {
             ));
         }
         self.losses.extend(garbage.losses(&verdicts));
+        let loses_data = garbage.items.iter().zip(&verdicts).any(|(item, it)| item.is_guarded() && it.is_deletion());
         for (item, verdict) in garbage.items.iter().zip(verdicts) {
             let entry = &item.entry;
             self.changes.extend(match (&item.found, verdict) {
@@ -176,7 +177,7 @@ impl Forecast {
         if is_inferred && self.changes.len() > known {
             let warning = "the manager's settings for the deletion guard are not visible, so the defaults are assumed";
             self.warnings.push(warning.to_owned());
-            self.is_pruning_uncertain |= garbage.items.iter().any(Item::is_guarded);
+            self.is_pruning_uncertain |= loses_data;
         }
         Ok(())
     }
