@@ -261,10 +261,10 @@ async fn a_permit_goes_with_its_namespace_and_is_kept_as_long_as_was_said_otherw
         assert!(permits.delete("solar-a", name, &client::DeleteParams::default()).await.unwrap_err().is_forbidden());
     }
     f.delete("Namespace", "", "solar-a").await;
-    for name in ["p", "q"] {
-        soon(async || permits.delete("solar-a", name, &client::DeleteParams::default()).await).await;
-        f.until(RP, "solar-a", name, |o| o.is_none()).await;
-    }
+    // A record is not retained beyond its namespace, and an active permit may be deleted now.
+    f.until(RP, "solar-a", "p", |o| o.is_none()).await;
+    soon(async || permits.delete("solar-a", "q", &client::DeleteParams::default()).await).await;
+    f.until(RP, "solar-a", "q", |o| o.is_none()).await;
     f.gone("solar-a", "cm-y").await;
 }
 

@@ -63,7 +63,7 @@ fn the_counts_only_fall() {
     let found = [
         ("tests of is_conflict; use Handle", count(&controllers, "", conflict_tests), 7),
         ("sleeps; none may stand in for a cache", count(&controllers, "", sleeps), 21),
-        ("accesses by string key in tenancy; use api's types", count(&["tenancy"], "api", accesses_by_key), 293),
+        ("accesses by string key in tenancy; use api's types", count(&["tenancy"], "api", accesses_by_key), 290),
         (
             "accesses by string key in application; use api's types",
             count(&["application"], "api", accesses_by_key),
