@@ -70,7 +70,7 @@ fn the_counts_only_fall() {
             469,
         ),
         // Most of these are released.
-        ("results in application whose error is a String", count(&["application"], "", string_errors), 82),
+        ("results in application whose error is a String", count(&["application"], "", string_errors), 81),
         // These are all released, and keep their signatures.
         ("async functions whose error is a String", count(&["application", "tenancy"], "", async_string_errors), 22),
     ];
