@@ -92,12 +92,17 @@ fn the_base_of_a_merge_selects_its_clusters() {
     assert!(loses_data(&report, "zone=a"), "{report}");
 }
 
-#[test]
-fn roots_that_deploy_the_same_workload_are_separate_clusters() {
-    let [prod, test] = ["prod", "test"].map(|env| {
+/// Returns the Applications `prod` and `test`, which each deploy their directory to the local cluster.
+fn local_roots() -> [String; 2] {
+    ["prod", "test"].map(|env| {
         let local = APPLICATION.replace("prod", "in-cluster");
         local.replace("name: shop", &format!("name: {env}")).replace("path: apps", &format!("path: apps/{env}"))
-    });
+    })
+}
+
+#[test]
+fn roots_that_deploy_the_same_workload_are_separate_clusters() {
+    let [prod, test] = local_roots();
     let database = STATEFUL_SET.replace("${V}", "1");
     let files = [("prod/root.yaml", &*prod), ("test/root.yaml", &test), ("apps/prod/a.yaml", &database)];
     let renamed = database.replace("name: db", "name: orders");
@@ -120,10 +125,7 @@ fn an_object_for_all_clusters_must_be_valid_in_each_selection() {
 
 #[test]
 fn roots_in_one_directory_can_be_separate_clusters() {
-    let [prod, test] = ["prod", "test"].map(|env| {
-        let local = APPLICATION.replace("prod", "in-cluster");
-        local.replace("name: shop", &format!("name: {env}")).replace("path: apps", &format!("path: apps/{env}"))
-    });
+    let [prod, test] = local_roots();
     let database = STATEFUL_SET.replace("${V}", "1");
     let only_prod = [("roots/prod.yaml", &*prod), ("apps/prod/a.yaml", &database), ("apps/prod/b.yaml", CLAIM)];
     let of_test = [("roots/test.yaml", &*test), ("apps/test/a.yaml", &database)];
