@@ -26,6 +26,7 @@ pub(crate) enum Doubt {
     UnknownApi,
     LiveObject,
     LiveValue,
+    ExpiredJob,
     User,
     Instruction,
     ClusterSelector,
@@ -53,6 +54,7 @@ impl Doubt {
             Doubt::UnknownApi => "the chart renders it only for an API that the cluster is not known to have",
             Doubt::LiveObject => "it may be a patch of an object that the cluster has",
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
+            Doubt::ExpiredJob => "the previous Job may be gone, because it has ttlSecondsAfterFinished",
             Doubt::User => "the policy depends on the requesting user, who is unknown",
             Doubt::Instruction => {
                 "the value is a sentence, which you may be meant to replace before you apply its Application"
@@ -254,6 +256,9 @@ impl Facts<'_> {
                 && references::may_be_shared(&self.entry, self.revision)
         };
         let may_patch = deployer.may_patch(&manifest.value) || may_refute && may_be_completed();
+        // Flux and Argo CD create such a Job again, whereas Helm waits for the next upgrade.
+        let expires = |old: &Entry| old.manifest.value.at(&["spec", "ttlSecondsAfterFinished"]).is_some();
+        let may_be_gone = self.settings.reviews && deployer.tool == Tool::Helm && self.previous.is_some_and(expires);
         let doubts = [
             (self.may_lack_value(error), Doubt::UnknownValues),
             (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
@@ -264,6 +269,7 @@ impl Facts<'_> {
             (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
             (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
+            (error.cause == Cause::RejectedUpdate && may_be_gone, Doubt::ExpiredJob),
             (self.policies.iter().any(|policy| denies_by_user(policy, &error.message)), Doubt::User),
             (may_refute && self.quotes_instruction(error), Doubt::Instruction),
             (deployer.ignores(&manifest.value), Doubt::Unreached),

@@ -49,18 +49,21 @@ impl Deployer {
         self.hook(object).is_some_and(|hook| hook.has_unknown_phase)
     }
 
-    /// Reads the events and the deletion policy of an object that is a hook. An unknown annotation may list anything.
+    /// Returns whether an annotation of a hook lists a value. An unknown annotation may list anything.
+    pub(super) fn may_list(&self, hook: &Value, key: &str, wanted: &str) -> bool {
+        let values = hook.annotation(key).unwrap_or_default();
+        // Helm ignores the case of a value, whereas Argo CD ignores a value that is not spelt exactly.
+        let is_wanted = |value: &str| value == wanted || self.tool != Tool::Argo && value.eq_ignore_ascii_case(wanted);
+        known_prefix(values).is_some() || values.split(',').map(str::trim).any(is_wanted)
+    }
+
+    /// Reads the events and the deletion policy of an object that is a hook.
     pub(super) fn hook(&self, hook: &Value) -> Option<Hook> {
         if !self.runs_as_hook(hook) {
             return None;
         }
-        // Helm ignores the case of a value, whereas Argo CD ignores a value that is not spelt exactly.
         let is_argo = self.tool == Tool::Argo;
-        let has = |key: &str, wanted: &str| {
-            let values = hook.annotation(key).unwrap_or_default();
-            let is_wanted = |value: &str| value == wanted || !is_argo && value.eq_ignore_ascii_case(wanted);
-            known_prefix(values).is_some() || values.split(',').map(str::trim).any(is_wanted)
-        };
+        let has = |key: &str, wanted: &str| self.may_list(hook, key, wanted);
         let has_event = |events: &[&str]| events.iter().any(|event| has("helm.sh/hook", event));
         let has_phase = |phases: &[&str]| is_argo && phases.iter().any(|phase| has("argocd.argoproj.io/hook", phase));
         let has_policy = |of_helm, of_argo| {

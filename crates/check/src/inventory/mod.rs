@@ -13,6 +13,7 @@ mod request;
 mod retained;
 pub(crate) mod servers;
 mod site;
+mod turn;
 
 pub(crate) use deployer::{
     Deployer, Extent, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_have_flux_option,
@@ -25,6 +26,7 @@ pub(crate) use removal::{Removal, has_keep_policy};
 pub(crate) use request::{Method, Request, Update};
 pub(crate) use retained::Retained;
 pub(crate) use site::{Site, UNKNOWN_CLUSTER, excludes_some};
+pub(crate) use turn::Stage;
 
 use crate::coverage::Coverage;
 use crate::finding::Finding;

@@ -6,7 +6,7 @@ use crate::input::Manifest;
 use crate::input::origin::Origin;
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
-use crate::repository::fields::{given, list, scalar, text};
+use crate::repository::fields::{entries, given, list, scalar, text};
 use crate::repository::shared_depth;
 use crate::review::is_accepted;
 use crate::settings::Settings;
@@ -14,6 +14,7 @@ use crate::unknown::has_placeholder;
 use object::Value;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
+use std::sync::Arc;
 
 /// The difference from the previous revision.
 #[derive(Clone, Copy)]
@@ -52,6 +53,15 @@ impl<'a> History<'a> {
         for (site, Entry { manifest, .. }) in change.deleted {
             for name in names_of_binding(&manifest.value).chain([name(manifest)]) {
                 deleted.entry(name).or_default().push(site);
+            }
+        }
+        // The operator of an ExternalSecret deletes the previous target, if it owns that.
+        for (position, entry) in new.entries.iter().enumerate() {
+            let Some(old) = change.previous(position).map(|old| old.manifest) else { continue };
+            let is_owner = matches!(text(&old.value, &["spec", "target", "creationPolicy"]), "" | "Owner");
+            let site = &entry.deployer.site;
+            if name(old)[2] != name(entry.manifest)[2] && is_owner && !is_accepted(settings, old, site) {
+                deleted.entry(name(old)).or_default().push(site);
             }
         }
         let leftovers = [change.old, new].map(|revision| {
@@ -129,11 +139,14 @@ impl<'a> History<'a> {
             .then(|| format!("nothing is known to create {kind} {name}, which replaces {}", gone.join(" or ")))
     }
 
-    /// Returns the fields and the faults of the target ports and the images that matched only before the change.
+    /// Returns the fields and the faults of the selectors, target ports and images that matched only before the change.
     pub fn mismatches(&self, position: usize, now: &Objects) -> Vec<(String, String)> {
         let versions = self.change.previous(position).zip(self.new.entries.get(position));
         let Some(((old, new), before)) = versions.zip(self.before.get(now.site)) else { return Vec::new() };
         let mut found = match new.manifest.kind() {
+            "Service" if self.has_lost_pods(old.manifest, before, new.manifest, now) => {
+                vec![("spec.selector".to_owned(), "after this change, it matches no workload".to_owned())]
+            }
             "Service" => lost_target_ports(old.manifest, before, new.manifest, now),
             _ => lost_images(old.manifest, new, now),
         };
@@ -141,6 +154,24 @@ impl<'a> History<'a> {
             !new.manifest.may_lack_value(field) && !is_accepted(self.settings, new.manifest, now.site)
         });
         found
+    }
+
+    /// Returns whether a Service has selected a workload, and none is left that it selects or may select.
+    fn has_lost_pods(&self, old: &Manifest, before: &Objects, new: &Manifest, now: &Objects) -> bool {
+        let namespace = new.value.namespace();
+        let selector = entries(&new.value, &["spec", "selector"]).map(|(_, value)| value.as_str().unwrap_or_default());
+        let selector = Vec::from_iter(selector);
+        let is_gone = |workload: &Manifest| {
+            now.by_name.contains_key(&name(workload)) || self.deleted.contains_key(&name(workload))
+        };
+        let may_create = |other: &Arc<Deployer>| other.site == *now.site && may_create_in(other, namespace);
+        let previous = Vec::from_iter(before.selected_by(old));
+        !selector.is_empty()
+            && !selector.into_iter().any(has_placeholder)
+            && !previous.is_empty()
+            && previous.into_iter().all(is_gone)
+            && now.selected_by(new).next().is_none()
+            && !self.new.deployers.iter().any(may_create)
     }
 
     /// Returns whether an object may be among those that could not be built. Helm starts their names with the release's.
@@ -157,7 +188,7 @@ impl<'a> History<'a> {
     }
 }
 
-/// Finds the numeric target ports of a Service that its Pods no longer declare. Pods need not declare any port.
+/// Finds the target ports of a Service that its Pods no longer declare. Pods need not declare any port.
 fn lost_target_ports(old: &Manifest, before: &Objects, new: &Manifest, now: &Objects) -> Vec<(String, String)> {
     let declared = |objects: &Objects, service: &Manifest| -> BTreeSet<String> {
         let ports = objects.selected_by(service).flat_map(container_ports);
@@ -171,7 +202,7 @@ fn lost_target_ports(old: &Manifest, before: &Objects, new: &Manifest, now: &Obj
         let number = target(port);
         let is_same = |old: &&Value| ["name", "port"].iter().any(|key| old.get(key) == port.get(key));
         let mut previous = list(&old.value, &["spec", "ports"]).iter().filter(is_same);
-        if number.parse::<u16>().is_ok()
+        if !has_placeholder(&number)
             && !offered.contains(&number)
             && previous.any(|port| declared(before, old).contains(&target(port)))
         {

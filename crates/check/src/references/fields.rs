@@ -63,6 +63,14 @@ pub(super) fn references(object: &Value, reviews: bool) -> Vec<Reference<'_>> {
     found
 }
 
+/// Returns the objects without which the Pods of a workload do not start.
+pub(crate) fn needs_of_pods(object: &Value) -> Vec<Name<'_>> {
+    let mut required = pod_spec(object).map(|_| references(object, true)).unwrap_or_default();
+    // An image can be public, so a Pod starts without its pull Secret.
+    required.retain(|reference| !reference.field.contains("imagePullSecrets") && !reference.is_setting);
+    required.iter().map(|reference| reference.target(object)).collect()
+}
+
 /// An object that a controller reads.
 pub(crate) struct Input<'a> {
     field: String,
@@ -93,7 +101,8 @@ pub(crate) fn inputs<'a>(field: &str, value: &'a Value, namespace: &'a str) -> V
     found
 }
 
-/// Returns the references of an object of Flux or Argo CD: its inputs, its project, and its ServiceAccount with the bindings.
+/// Returns the references of an object of Flux or Argo CD: its inputs, its health checks, its project, and its
+/// ServiceAccount with the bindings.
 fn settings(object: &Value) -> Vec<Reference<'_>> {
     let group = type_of(object).0;
     let Some(spec) = object.get("spec").filter(|_| group.ends_with(".toolkit.fluxcd.io") || group == "argoproj.io")
@@ -103,6 +112,11 @@ fn settings(object: &Value) -> Vec<Reference<'_>> {
     let namespace = object.namespace();
     let mut needed = inputs("spec", spec, namespace);
     needed.extend(spec.get("decryption").into_iter().flat_map(|keys| inputs("spec.decryption", keys, namespace)));
+    for (field, check) in items("spec.", spec, "healthChecks") {
+        let target =
+            [text(check, &["kind"]), given(check, &["namespace"]).unwrap_or(namespace), text(check, &["name"])];
+        needed.push(Input { field, target, is_optional: false });
+    }
     for (kind, path) in [
         ("ServiceAccount", &["spec", "serviceAccountName"][..]),
         (BINDING, &["spec", "serviceAccountName"]),

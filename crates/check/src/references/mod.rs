@@ -7,7 +7,7 @@ mod change;
 mod fields;
 
 pub(crate) use change::Change;
-pub(crate) use fields::inputs;
+pub(crate) use fields::{inputs, needs_of_pods};
 
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::Origin;
@@ -67,7 +67,9 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                     warn(&reference.field, message, cause);
                 }
             }
-            for (field, fault) in objects.selector_fault(entry.manifest).into_iter().chain(objects.rival(entry)) {
+            let selector_fault = objects.selector_fault(entry.manifest);
+            let history = history.as_ref().filter(|_| selector_fault.is_none());
+            for (field, fault) in selector_fault.into_iter().chain(objects.rival(entry)) {
                 warn(field, fault, Cause::Reference);
             }
             if settings.reviews && !is_remote(entry.manifest) {

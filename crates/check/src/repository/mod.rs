@@ -33,6 +33,7 @@ mod vela;
 pub(crate) mod wildcard;
 mod work_tree;
 
+pub(crate) use flux::installed_version;
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;

@@ -61,7 +61,9 @@ impl<'a> Comparison<'a, '_> {
         for (position, entry) in review.new.entries.iter().enumerate() {
             let site = &entry.deployer.site;
             let Some(before) = review.previous(position) else {
-                if !repaired.contains(&key(entry.deployer)) && !review.pairing.is_dropped(entry.deployer) {
+                let is_applied = !review.pairing.is_dropped(entry.deployer)
+                    && !entry.deployer.skips_crd(entry.manifest, self.successors.has_predecessor(entry.deployer));
+                if is_applied && !repaired.contains(&key(entry.deployer)) {
                     self.record(entry, site, Action::Add, Vec::new(), None);
                 }
                 continue;

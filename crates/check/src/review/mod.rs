@@ -11,6 +11,7 @@ mod handover;
 mod harmless;
 pub(crate) mod loss;
 mod obstacles;
+mod prerequisites;
 mod project;
 mod quotas;
 mod renderings;

@@ -4,13 +4,15 @@ use super::fate::Successors;
 use super::project::Projects;
 use super::waits::{self, Waits};
 use super::watched::Watched;
-use super::{Change, Review, is_accepted, names, quotas, volumes};
+use super::{Change, Review, is_accepted, names, prerequisites, quotas, volumes};
+use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::is_crd;
-use crate::inventory::{Entry, Extent, Site, Tool, Update};
+use crate::input::{is_crd, type_of};
+use crate::inventory::{Entry, Extent, Site, Tool, Update, has_flux_option};
 use crate::proof::Judgement;
-use crate::repository::fields::{given, is_true};
+use crate::repository::fields::{entries, given, is_true};
 use crate::unknown::has_placeholder;
+use object::Value;
 use std::collections::{HashMap, HashSet};
 
 /// Returns the obstacles that the change introduces. `changes` are its effects on the objects.
@@ -22,7 +24,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     }
     let mut namespaces = known_namespaces(review);
     let [old_waits, waits] = [review.old, review.new].map(|revision| Waits::new(revision.deployers));
-    let mut late = waits::late_prerequisites(review, &waits);
+    let mut late = prerequisites::late(review, &waits);
     let quotas = Vec::from_iter(review.new.entries.iter().filter(|entry| entry.manifest.kind() == "ResourceQuota"));
     let mut findings = volumes::abandoned(review, changes);
     for (position, entry) in review.new.entries.iter().enumerate() {
@@ -36,6 +38,8 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
         warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
+        warnings.extend(before.and_then(|before| lost_substitution(before, entry)));
+        warnings.extend(before.is_none().then(|| moved_ciphertext(review, entry)).flatten());
         warnings.extend(absent_namespace(entry, &mut namespaces));
         warnings.extend(late.remove(&position));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
@@ -89,7 +93,7 @@ fn known_namespaces<'a>(review: &Review<'a>) -> HashMap<&'a Site, HashSet<&'a st
         known.entry(&entry.deployer.site).or_default().insert(entry.manifest.name());
     }
     for deployer in review.new.deployers {
-        if let Some(name) = waits::created_namespace(deployer) {
+        if let Some(name) = prerequisites::created_namespace(deployer) {
             known.entry(&deployer.site).or_default().insert(name);
         }
     }
@@ -108,7 +112,7 @@ fn known_namespaces<'a>(review: &Review<'a>) -> HashMap<&'a Site, HashSet<&'a st
 fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet<&'a str>>) -> Option<String> {
     let Entry { manifest, deployer, .. } = *entry;
     let name = manifest.value.namespace();
-    let is_needed = waits::needs_namespace(&manifest.value) && !has_placeholder(name);
+    let is_needed = prerequisites::needs_namespace(&manifest.value) && !has_placeholder(name);
     let is_complete = deployer.site.is_cluster && deployer.extent == Extent::Whole;
     let is_first = is_needed && is_complete && known.get_mut(&deployer.site)?.insert(name);
     let may_provide = |(site, names): (&&Site, &HashSet<&str>)| {
@@ -128,6 +132,45 @@ fn static_resize(review: &Review, before: &Entry, after: &Entry) -> Option<Strin
     (before.manifest.value.at(&size) != claim.at(&size) && !review.new.entries.iter().any(is_class)).then(|| {
         format!("it is bound to the static volume {volume}, so resizing fails unless a StorageClass allows expansion")
     })
+}
+
+/// Reports a field whose variable Flux has substituted only before the change.
+fn lost_substitution(before: &Entry, after: &Entry) -> Option<String> {
+    let (old, new) = (&before.manifest.value, &after.manifest.value);
+    let substitutes = |entry: &Entry| {
+        entry.deployer.object.at(&["spec", "postBuild"]).is_some()
+            && !has_flux_option(&entry.manifest.value, "substitute", "disabled")
+    };
+    if !substitutes(before) || substitutes(after) {
+        return None;
+    }
+    let previous: HashMap<_, _> = field::leaves("", old).into_iter().collect();
+    let is_left = |(name, value): &(String, &Value)| {
+        previous.get(name).is_some_and(|old| old != value)
+            && value.as_str().is_some_and(|text| has_placeholder(text) || text.contains("${"))
+    };
+    let (name, _) = field::leaves("", new).into_iter().find(is_left)?;
+    Some(format!("the variable in {name} is no longer substituted, so it is deployed as written"))
+}
+
+/// Reports a new SealedSecret with a value that was sealed for another name or namespace.
+fn moved_ciphertext(review: &Review, added: &Entry) -> Option<String> {
+    let new =
+        Some(&added.manifest.value).filter(|object| matches!(type_of(object), ("bitnami.com", _, "SealedSecret")))?;
+    let has_scope = |scope: &str| new.annotation(&format!("sealedsecrets.bitnami.com/{scope}")) == Some("true");
+    let is_other_scope = |old: &Value| {
+        let namespaces = [old.namespace(), new.namespace()];
+        let has_moved = !namespaces.contains(&"") && namespaces[0] != namespaces[1];
+        !has_scope("cluster-wide") && (has_moved || old.name() != new.name() && !has_scope("namespace-wide"))
+    };
+    let values = |object| entries(object, &["spec", "encryptedData"]).map(|(_, value)| value);
+    let deployed = review.old.entries.iter().filter(|old| !old.deployer.is_unused()).map(|old| old.manifest);
+    let mut others = deployed.filter(|old| old.kind() == "SealedSecret" && is_other_scope(&old.value));
+    let source = others.find(|old| values(&old.value).any(|value| values(new).any(|own| own == value)))?;
+    Some(format!(
+        "its values were sealed for {}, so they cannot be decrypted; seal them again",
+        source.qualified_name()
+    ))
 }
 
 /// Reports a hook that Helm creates while the object of its last run exists.

@@ -1,18 +1,16 @@
 //! Finds deployers that wait for each other, so that a change never arrives.
 
-use super::{DeployerKey, Review, key};
-use crate::input::{is_namespaced, type_of};
-use crate::inventory::servers::defined_type;
-use crate::inventory::{Deployer, Entry, Extent, Interim, Site, Tool, has_argo_option};
-use crate::references;
+use super::{DeployerKey, key};
+use crate::input::type_of;
+use crate::inventory::{Deployer, Entry, Interim, Site};
 use crate::repository::fields::{given, is_true, list, text};
 use object::Value;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// How far a deployer has got with a commit.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Progress {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Hash)]
+pub(super) enum Progress {
     Applied,
     Ready,
 }
@@ -28,22 +26,23 @@ impl<'a> Waits<'a> {
     /// Reports a Kustomization that checks the health of one of its dependants.
     pub fn deadlock(&self, deployer: &'a Deployer) -> Option<String> {
         let checked = self.health_checks(deployer).into_iter();
-        let blocked = checked.filter(|other| self.waits_for((other, Progress::Ready), deployer, &|_| false));
+        let blocked =
+            checked.filter(|other| self.waits_for((other, Progress::Ready), (deployer, Progress::Applied), &|_| false));
         let name = blocked.map(|other| &other.name).min()?;
         Some(format!("it waits for the health of {name}, which depends on it, so both can wait forever"))
     }
 
-    /// Returns whether a step needs `target` to succeed. `is_pending` is whether a deployer needs its parent to apply it.
-    fn waits_for(
+    /// Returns whether a step needs the `target` step. `is_pending` is whether a deployer needs its parent to apply it.
+    pub fn waits_for(
         &self,
         step: (&'a Deployer, Progress),
-        target: &Deployer,
+        target: (&Deployer, Progress),
         is_pending: &dyn Fn(&Deployer) -> bool,
     ) -> bool {
         let mut steps = vec![step];
         let mut seen = HashSet::new();
         while let Some((deployer, progress)) = steps.pop() {
-            if key(deployer) == key(target) {
+            if key(deployer) == key(target.0) && progress >= target.1 {
                 return true;
             }
             if !seen.insert((key(deployer), progress)) {
@@ -83,108 +82,6 @@ impl<'a> Waits<'a> {
         let references = list(object, &["spec", field]).iter();
         references.filter(|reference| reference.get("readyExpr").is_none()).filter_map(find).collect()
     }
-}
-
-/// A Namespace, or the CRD of a group and a kind.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Prerequisite<'a> {
-    Namespace(&'a str),
-    Crd((&'a str, &'a str)),
-}
-
-impl<'a> Prerequisite<'a> {
-    fn needed_by(object: &'a Value) -> [Self; 2] {
-        let (group, _, kind) = type_of(object);
-        [Self::Crd((group, kind)), Self::Namespace(object.namespace())]
-    }
-
-    fn defined_by(object: &'a Value) -> Option<Self> {
-        let namespace = (type_of(object).2 == "Namespace").then(|| Self::Namespace(object.name()));
-        namespace.or(defined_type(object).map(Self::Crd))
-    }
-
-    /// Returns whether its absence stops the deployer of an entry from applying the other objects too.
-    fn blocks(self, Entry { manifest, deployer, .. }: &Entry) -> bool {
-        const SKIP: &str = "SkipDryRunOnMissingResource=true";
-        match (self, deployer.tool) {
-            // A running deployer proves that its own namespace and kind exist.
-            _ if deployer.lineage().any(|above| Prerequisite::needed_by(&above.object).contains(&self)) => false,
-            (Self::Namespace(_), Tool::Flux | Tool::Helm) => needs_namespace(&manifest.value),
-            (Self::Crd(_), Tool::Flux | Tool::Helm) => true,
-            (Self::Crd(_), Tool::Argo) => !deployer.has_sync_option(SKIP) && !has_argo_option(&manifest.value, SKIP),
-            _ => false,
-        }
-    }
-}
-
-/// Returns whether an object is in a namespace that a new cluster lacks.
-pub(super) fn needs_namespace(object: &Value) -> bool {
-    !["", "default", "kube-system", "kube-public", "kube-node-lease"].contains(&object.namespace())
-        && is_namespaced(object) != Some(false)
-}
-
-/// Returns the namespace that a deployer creates without a manifest.
-pub(super) fn created_namespace(deployer: &Deployer) -> Option<&str> {
-    let creates = deployer.has_sync_option("CreateNamespace=true")
-        || is_true(&deployer.object, &["spec", "install", "createNamespace"]);
-    references::target_namespace(deployer).filter(|_| creates)
-}
-
-/// Returns the deployers that create each prerequisite which the previous revision neither had nor used.
-fn new_providers<'a>(review: &Review<'a>) -> HashMap<(&'a Site, Prerequisite<'a>), Vec<&'a Deployer>> {
-    let mut providers: HashMap<_, Vec<&Deployer>> = HashMap::new();
-    for &Entry { manifest, deployer, .. } in review.new.entries {
-        let Some(defined) = Prerequisite::defined_by(&manifest.value) else { continue };
-        providers.entry((&deployer.site, defined)).or_default().push(deployer);
-    }
-    for deployer in review.new.deployers {
-        let Some(name) = created_namespace(deployer) else { continue };
-        providers.entry((&deployer.site, Prerequisite::Namespace(name))).or_default().push(deployer);
-    }
-    for &Entry { manifest, deployer, .. } in review.old.entries {
-        for known in
-            Prerequisite::needed_by(&manifest.value).into_iter().chain(Prerequisite::defined_by(&manifest.value))
-        {
-            providers.remove(&(review.pairing.site(deployer), known));
-        }
-    }
-    providers
-}
-
-/// Reports the current entries, by position, whose new Namespace or CRD can arrive only after them.
-pub(super) fn late_prerequisites<'a>(review: &Review<'a>, waits: &Waits<'a>) -> HashMap<usize, String> {
-    let providers = new_providers(review);
-    let previous: HashMap<_, _> = review.old.deployers.iter().map(|old| (review.key_of_previous(old), old)).collect();
-    let mut seen = HashSet::new();
-    let mut messages = HashMap::new();
-    for (position, entry) in review.new.entries.iter().enumerate() {
-        let user = entry.deployer;
-        for needed in Prerequisite::needed_by(&entry.manifest.value) {
-            let Some(providers @ [first, ..]) = providers.get(&(&user.site, needed)).map(Vec::as_slice) else {
-                continue;
-            };
-            if user.ignores(&entry.manifest.value) || !needed.blocks(entry) || !seen.insert((key(user), needed)) {
-                continue;
-            }
-            // A deployer that exists reads the new files without its parent.
-            let is_pending = |deployer: &Deployer| {
-                let Some(old) = previous.get(&key(deployer)) else { return true };
-                let mut early = deployer.interim.manifests().iter();
-                old.extent == Extent::Whole
-                    && !old.has_settings_of(deployer)
-                    && !early.any(|manifest| Prerequisite::defined_by(&manifest.value) == Some(needed))
-            };
-            let is_late = |provider: &&'a Deployer| {
-                key(provider) != key(user) && waits.waits_for((*provider, Progress::Applied), user, &is_pending)
-            };
-            if providers.iter().all(is_late) {
-                let what = if matches!(needed, Prerequisite::Crd(_)) { "CRD" } else { "namespace" };
-                let cause = format!("its {what} comes from {}, which waits for {}", first.name, user.name);
-                messages.insert(position, format!("{cause}; unless the {what} exists, add it in an earlier change"));
-            }
-        }
-    }
-    messages
 }
 
 /// Returns whether an entry has new settings of a deployer, which only a build with those settings yields.

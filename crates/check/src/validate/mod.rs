@@ -1,5 +1,6 @@
 //! Validates the entries of an inventory, and locates the results in its files.
 
+mod alternatives;
 mod interim;
 mod requests;
 mod templates;
@@ -21,6 +22,7 @@ use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::versions::Report;
 use crate::{baseline, parallel, references, unknown};
+use alternatives::{Alternative, Reviewed, Variation};
 use object::Value;
 use object::internal::version::{self, Version};
 use runtime::internal::Semantics;
@@ -316,13 +318,22 @@ impl<'a> Check<'a> {
         let removed_crds: Vec<&Value> = old.iter().map(|entry| &entry.manifest.value).filter(is_removed).collect();
 
         let mut servers = planner.plan();
+        let mut alternatives = Vec::from_iter(planner.plan_narrower().into_iter().map(Alternative::narrower));
+        if let Some(Subject { deployers: old_deployers, .. }) = self.previous.filter(|_| settings.reviews) {
+            let previous = pairs.iter().map(|pair| pair.map(|before| &old[before].manifest.value)).collect();
+            let reviewed = Reviewed { entries, requests: &requests, previous, old_deployers, pairing };
+            alternatives.extend(servers.iter().flat_map(|server| reviewed.alternatives(server)));
+        }
         let repeats = take_repeats(&mut servers, entries, &requests, &previous);
-        let submit = |server: &Server| {
+        let submit = |server: &Server, variation: &Variation| {
+            let request =
+                |at: usize| Request { method: variation.method.unwrap_or(requests[at].method), ..requests[at] };
+            let context = server.context.iter().map(|it| variation.context.get(it).copied().unwrap_or(value(it)));
             let stored = server.context.iter().filter(|it| server.members.binary_search(it).is_err());
             let old = stored.chain(&server.members).filter_map(|position| previous[*position]);
             let job = Job {
-                objects: server.members.iter().map(|position| (value(position), requests[*position])).collect(),
-                context: server.context.iter().map(value).chain(supplied.iter().copied()).collect(),
+                objects: server.members.iter().map(|position| (value(position), request(*position))).collect(),
+                context: context.chain(supplied.iter().copied()).collect(),
                 old: removed_crds.iter().copied().chain(old).collect(),
                 templates: &self.sources.templates,
                 options: &settings.options,
@@ -336,7 +347,8 @@ impl<'a> Check<'a> {
             Ok(diagnostics)
         };
         let mut responses = Responses { entries: vec![Default::default(); entries.len()], sources: Vec::new() };
-        for (server, reply) in servers.iter().zip(parallel::map(&servers, submit)) {
+        let replies = parallel::map(&servers, |server| submit(server, &Variation::default()));
+        for (server, reply) in servers.iter().zip(replies) {
             let mut reply = reply?.into_iter();
             for (position, diagnostics) in server.members.iter().zip(&mut reply) {
                 let (group, _, kind) = type_of(value(position));
@@ -352,13 +364,10 @@ impl<'a> Check<'a> {
         for (repeat, first) in repeats {
             responses.entries[repeat] = responses.entries[first].clone();
         }
-        let narrower = planner.plan_narrower();
-        for (server, reply) in narrower.iter().zip(parallel::map(&narrower, submit)) {
-            for (position, mut diagnostics) in server.members.iter().zip(reply?) {
-                let known = &mut responses.entries[*position].0;
-                diagnostics.retain(|diagnostic| !known.contains(diagnostic));
-                diagnostics.iter_mut().for_each(|it| it.message += &format!("; this applies to {}", server.cluster));
-                known.extend(diagnostics);
+        let replies = parallel::map(&alternatives, |alternative| submit(&alternative.server, &alternative.variation));
+        for (alternative, reply) in alternatives.iter().zip(replies) {
+            for (position, diagnostics) in alternative.server.members.iter().zip(reply?) {
+                alternative.merge(&mut responses.entries[*position].0, diagnostics);
             }
         }
         for (position, (diagnostics, _)) in responses.entries.iter_mut().enumerate() {

@@ -82,7 +82,7 @@ impl Installation {
 }
 
 /// Returns the major and the minor version of the Flux that an object installs.
-fn installed_version(manifest: &Manifest) -> Option<(u32, u32)> {
+pub(crate) fn installed_version(manifest: &Manifest) -> Option<(u32, u32)> {
     let version = match (manifest.kind(), manifest.name()) {
         ("Deployment", "kustomize-controller") => manifest.value.label("app.kubernetes.io/version")?,
         ("FluxInstance", _) => text(&manifest.value, &["spec", "distribution", "version"]),

@@ -1,5 +1,6 @@
 //! Reviews of a change between two copies of a repository.
 
+mod alternatives;
 mod builds;
 mod clusters;
 mod coverage;
@@ -13,8 +14,10 @@ mod leftovers;
 mod marks;
 mod masking;
 mod obstacles;
+mod prerequisites;
 mod references;
 mod releases;
+mod renames;
 mod uncompared;
 mod updates;
 mod workloads;

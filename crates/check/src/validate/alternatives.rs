@@ -1,0 +1,158 @@
+//! Further validations of some entries, for the cases in which a cluster may differ from its first server.
+
+use crate::finding::{Cause, Diagnostic, Severity};
+use crate::input::type_of;
+use crate::inventory::pairing::Pairing;
+use crate::inventory::servers::{Server, defined_type};
+use crate::inventory::{Deployer, Entry, Method, Request, Update};
+use crate::repository::fields::text;
+use crate::repository::installed_version;
+use object::Value;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+/// The first version of Flux that installs Helm releases with server-side apply.
+const HELM_APPLIES_SINCE: (u32, u32) = (2, 8);
+/// The feature gate that restores the earlier method.
+const HELM_3_GATE: &str = "UseHelm3Defaults=true";
+
+/// How a server of the check differs from the plain one.
+#[derive(Default)]
+pub(super) struct Variation<'a> {
+    /// The objects that replace those at some positions of the context.
+    pub context: HashMap<usize, &'a Value>,
+    /// The method that replaces that of each request.
+    pub method: Option<Method>,
+}
+
+/// A further server, with the condition under which its verdicts apply.
+pub(super) struct Alternative<'a> {
+    pub server: Server<'a>,
+    pub variation: Variation<'a>,
+    condition: String,
+    /// Whether the condition is known to hold.
+    is_certain: bool,
+}
+
+impl<'a> Alternative<'a> {
+    /// Returns the alternative for a narrower selection of clusters.
+    pub fn narrower(server: Server<'a>) -> Self {
+        let condition = format!("this applies to {}", server.cluster);
+        Alternative { server, variation: Variation::default(), condition, is_certain: true }
+    }
+
+    /// Adds the diagnostics of one member that it lacks so far.
+    pub fn merge(&self, known: &mut Vec<Diagnostic>, mut diagnostics: Vec<Diagnostic>) {
+        diagnostics.retain(|diagnostic| !known.contains(diagnostic));
+        if self.variation.method.is_some() {
+            // Another method words the same faults differently.
+            let is_rejected = known.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
+            let is_new = |it: &Diagnostic| self.is_certain || !it.cause.is_unknown_field();
+            diagnostics.retain(|it| !is_rejected && it.severity == Severity::Error && is_new(it));
+        }
+        for mut diagnostic in diagnostics {
+            diagnostic.message += &format!("; {}", self.condition);
+            if !self.is_certain && diagnostic.severity != Severity::Note {
+                (diagnostic.severity, diagnostic.cause) = (Severity::Warning, Cause::Update);
+            }
+            known.push(diagnostic);
+        }
+    }
+}
+
+/// The entries of a review, with their requests and previous versions.
+pub(super) struct Reviewed<'a> {
+    pub entries: &'a [Entry<'a>],
+    pub requests: &'a [Request],
+    pub previous: Vec<Option<&'a Value>>,
+    pub old_deployers: &'a [Arc<Deployer>],
+    pub pairing: &'a Pairing<'a>,
+}
+
+impl<'a> Reviewed<'a> {
+    /// Returns the alternatives for the members of a server that the change adds or edits.
+    pub fn alternatives(&self, server: &Server<'a>) -> Vec<Alternative<'a>> {
+        let mut alternatives = Vec::from_iter(self.with_previous_crds(server));
+        alternatives.extend(self.with_server_side_helm(server));
+        alternatives.retain(|alternative| !alternative.server.members.is_empty());
+        alternatives
+    }
+
+    /// Returns a server with the previous version of each edited CRD that no deployer updates.
+    fn with_previous_crds(&self, server: &Server<'a>) -> Option<Alternative<'a>> {
+        let is_updated = |crd: &Value| {
+            let mut copies = server.members.iter().filter(|it| defined_type(self.value(**it)) == defined_type(crd));
+            copies.any(|copy| self.requests[*copy].update != Update::Skip)
+        };
+        let mut context = HashMap::new();
+        for &position in server.context.iter().filter(|it| self.requests[**it].update == Update::Skip) {
+            let new = self.value(position);
+            let old = self.previous[position].filter(|old| defined_type(old).is_some());
+            let outdated = old.filter(|old| old.get("spec") != new.get("spec") && !is_updated(new));
+            context.extend(outdated.map(|old| (position, old)));
+        }
+        let kinds: HashSet<_> = context.values().filter_map(|crd| defined_type(crd)).collect();
+        let is_of_kind = |position: usize| {
+            let (group, _, kind) = type_of(self.value(position));
+            kinds.contains(&(group, kind))
+        };
+        (!kinds.is_empty()).then(|| Alternative {
+            server: self.changed_part(server, is_of_kind),
+            variation: Variation { context, method: None },
+            condition: "this applies to the previous CRD, which its deployer does not update".to_owned(),
+            is_certain: false,
+        })
+    }
+
+    /// Returns the servers for the releases that set no method, and that Flux may send with server-side apply.
+    fn with_server_side_helm(&self, server: &Server<'a>) -> Vec<Alternative<'a>> {
+        let is_open = |position: usize| {
+            let Entry { manifest, deployer, .. } = self.entries[position];
+            let settings = &deployer.object;
+            type_of(settings).2 == "HelmRelease"
+                && self.requests[position].method == Method::Create
+                && self.requests[position].update != Update::Skip
+                && !deployer.runs_as_hook(&manifest.value)
+                && settings.at(&["spec", "install", "serverSideApply"]).is_none()
+                && text(settings, &["spec", "upgrade", "serverSideApply"]) != "disabled"
+        };
+        let installations = server.members.iter().map(|position| self.entries[*position].manifest);
+        let installations =
+            installations.filter(|it| installed_version(it).is_some() || it.name() == "helm-controller");
+        let (mut versions, mut has_gate) = (Vec::new(), false);
+        for manifest in installations {
+            versions.extend(installed_version(manifest));
+            has_gate |= object::json::to_string(&manifest.value).contains(HELM_3_GATE);
+        }
+        if has_gate || versions.iter().any(|version| *version < HELM_APPLIES_SINCE) {
+            return Vec::new();
+        }
+        // An upgrade keeps the method of the installation, which may have been by an earlier Flux.
+        let is_proven = |position: usize| {
+            let release = self.entries[position].deployer;
+            let is_same = |old: &'a Arc<Deployer>| old.name == release.name && *self.pairing.site(old) == release.site;
+            !versions.is_empty() && !self.old_deployers.iter().any(is_same)
+        };
+        let alternative = |is_certain: bool| Alternative {
+            server: self.changed_part(server, |position| is_open(position) && is_proven(position) == is_certain),
+            variation: Variation { method: Some(Method::ServerSide), ..Variation::default() },
+            condition: match is_certain {
+                true => "this cluster's Flux installs releases with server-side apply".to_owned(),
+                false => "this applies if Flux 2.8 or later has installed the release".to_owned(),
+            },
+            is_certain,
+        };
+        [true, false].map(alternative).into()
+    }
+
+    /// Returns a server with only the selected members that are new or edited.
+    fn changed_part(&self, server: &Server<'a>, is_selected: impl Fn(usize) -> bool) -> Server<'a> {
+        let is_member = |it: &usize| self.previous[*it] != Some(self.value(*it)) && is_selected(*it);
+        let members = server.members.iter().copied().filter(is_member).collect();
+        Server { members, context: server.context.clone(), cluster: server.cluster, ..Server::default() }
+    }
+
+    fn value(&self, position: usize) -> &'a Value {
+        &self.entries[position].manifest.value
+    }
+}

@@ -1,0 +1,78 @@
+//! Edits of names and labels that leave something else without a match.
+
+use super::*;
+
+const WEB: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web, tier: front}}
+    spec: {containers: [{name: a, image: web, ports: [{name: http, containerPort: 80}], envFrom: [{secretRef: {name: login}}]}]}
+";
+
+fn review_objects(old: &str, new: &str) -> String {
+    review(&[&with_variables(old)[..], &[("apps/web.yaml", WEB)]].concat(), &[("apps/a.yaml", new)])
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_external_secret_deletes_the_target_that_it_owned() {
+    for (policy, is_removed) in [("Owner", true), ("Orphan", false)] {
+        let old = format!(
+            "{{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {{name: a}},
+            spec: {{target: {{name: login, creationPolicy: {policy}}}}}}}"
+        );
+        expect(&review_objects(&old, &old.replace("login", "other")), "removes Secret login", is_removed);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_sealed_value_is_bound_to_its_scope() {
+    for (scope, value, is_moved) in [("a", "abc", true), ("a", "new", false), ("namespace-wide", "abc", false)] {
+        let old = format!(
+            "{{apiVersion: bitnami.com/v1alpha1, kind: SealedSecret, spec: {{encryptedData: {{a: abc}}}},
+            metadata: {{name: first, annotations: {{sealedsecrets.bitnami.com/{scope}: 'true'}}}}}}"
+        );
+        let new = old.replace("first", "second").replace("abc", value);
+        expect(&review_objects(&old, &new), "seal them again", is_moved);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_service_of_another_name_loses_its_pods_or_its_port() {
+    let service = "{apiVersion: v1, kind: Service, metadata: {name: shop}, spec: {selector: {tier: front}, ports: [{port: 1, targetPort: http}]}}";
+    let files = [&with_variables(service)[..], &[("apps/web.yaml", WEB)]].concat();
+    for (old, new, fault) in [("front", "back", "matches no workload"), ("http", "web", "the target port http")] {
+        let edited = WEB.replace(old, new);
+        expect(&review(&files, &[("apps/web.yaml", &edited)]), fault, true);
+        expect(
+            &review(&files, &[("apps/web.yaml", &edited), ("apps/a.yaml", &service.replace(old, new))]),
+            fault,
+            false,
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_health_check_needs_its_workload() {
+    let flux = format!("{FLUX}  healthChecks: [{{kind: Deployment, name: web, namespace: shop}}]");
+    let files = [("flux.yaml", &*flux), ("apps/vars.yaml", VARIABLES), ("apps/web.yaml", WEB)];
+    let renamed = WEB.replace("{name: web}", "{name: shop}");
+    expect(&review(&files, &[("apps/web.yaml", &renamed)]), "removes Deployment web", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_variable_needs_its_substitution() {
+    let (settings, _) = FLUX.split_once("  postBuild").unwrap();
+    let flux = format!("{settings}  postBuild: {{substitute: {{TAG: v1}}}}");
+    for (image, is_left) in [("'web:${TAG}'", true), ("web", false)] {
+        let files = [("flux.yaml", &*flux), ("apps/web.yaml", &WEB.replace("image: web", &format!("image: {image}")))];
+        expect(&review(&files, &[("flux.yaml", settings)]), "no longer substituted", is_left);
+    }
+}
