@@ -72,8 +72,9 @@ def reconcile(database: Json) -> None:
         template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
-    if "unschedulable" in BUGS:
-        pod = {"nodeSelector": {"pool": "missing"}, "containers": [{"name": "db", "image": "db"}]}
+    if "unschedulable" in BUGS or "forgets-account" in BUGS:
+        pod: Json = {"containers": [{"name": "db", "image": "db"}]}
+        pod |= {"nodeSelector": {"pool": "missing"}} if "unschedulable" in BUGS else {"serviceAccountName": "db"}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
     if "leaks" in BUGS and data["replicas"] == "2":
@@ -180,7 +181,7 @@ def main() -> None:
         sweep()
     while True:
         try:
-            for database in json.load(send("GET", DATABASES))["items"]:
+            for database in json.load(send("GET", DATABASES))["items"][: 1 if "only-first" in BUGS else None]:
                 uid, generation = database["metadata"]["uid"], database["metadata"]["generation"]
                 if "once" not in BUGS or reconciled.get(uid) != generation:
                     reconcile(database)

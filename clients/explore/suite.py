@@ -497,6 +497,19 @@ def test_a_workload_without_a_ready_pod_is_no_result(work: Path) -> None:
     undisturbed(work, 0, "unschedulable", "small.yaml", accept=["never-ready"])
 
 
+def test_a_workload_without_its_service_account_is_no_result(work: Path) -> None:
+    expect(undisturbed(work, 2, "forgets-account", "small.yaml").stderr, "needs ServiceAccount default/db, which never exists")
+    (work / "account.yaml").write_text("{apiVersion: v1, kind: ServiceAccount, metadata: {name: db}}")
+    undisturbed(work, 0, "forgets-account", f"{work}/account.yaml", "small.yaml")
+
+
+def test_a_resource_that_the_operator_neglects_is_no_result(work: Path) -> None:
+    (work / "other.yaml").write_text((HERE / "small.yaml").read_text().replace("name: db", "name: other"))
+    steps = ["small.yaml", f"{work}/other.yaml"]
+    expect(undisturbed(work, 2, "only-first", *steps).stderr, "did nothing for Database default/other")
+    undisturbed(work, 0, "", *steps)
+
+
 def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:
     report = json.loads(explore(work, 2, "--operator=./settings.py external", "--oracle=restart", "small.yaml", "-ojson").stdout)
     [doubt] = [doubt for doubt in report["doubts"] if doubt["limit"] == "missing-work"]

@@ -86,6 +86,34 @@ pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Id)> {
     references
 }
 
+/// Returns whether the operator leaves a missing object to others: a custom resource or an annotation has its name, as
+/// the user's sample or a request for a certificate does.
+pub(crate) fn is_left_to_others(missing: &Id, states: &[Checkpoint]) -> bool {
+    states.iter().flat_map(|state| &state.objects).any(|object| {
+        let is_custom = object.id.builtin_kind().is_empty();
+        let is_request = |path: &str| is_within(path, if is_custom { ".spec" } else { ".metadata.annotations" });
+        object.fields.iter().any(|(path, value)| is_request(path) && *value == *missing.name)
+    })
+}
+
+/// Returns the custom resources for which the operator has done nothing, although it works on others of their kind.
+pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording) -> BTreeSet<&'a Id> {
+    let mut resources = BTreeSet::new();
+    let mut handled = BTreeSet::from_iter(run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id));
+    for (action, (activity, state)) in actions.iter().zip(run.activities.iter().zip(&run.checkpoints).skip(1)) {
+        let ids = state.objects.iter().map(|object| &object.id);
+        for id in ids.filter(|id| id.builtin_kind().is_empty() && action.declares(id)) {
+            resources.insert(id);
+            let has_dependents = run.checkpoints.iter().any(|state| !state.dependents(&[id].into()).is_empty());
+            if has_dependents || !activity.writes.is_empty() {
+                handled.insert(id);
+            }
+        }
+    }
+    let (handled, idle): (BTreeSet<_>, BTreeSet<_>) = resources.into_iter().partition(|id| handled.contains(id));
+    idle.into_iter().filter(|id| handled.iter().any(|other| other.kind == id.kind)).collect()
+}
+
 /// Returns whether a later reconciliation could repair a difference, and may wait for a resource that is ready in none
 /// of the `expected` states. That excuses no object which belongs only to resources that report readiness.
 pub(crate) fn may_await_readiness(difference: &Symptom, actual: &Checkpoint, expected: &[Checkpoint]) -> bool {
@@ -341,6 +369,27 @@ mod tests {
             });
             let missing: String = missing_references(&states).iter().map(|(_, id)| id.to_string()).collect();
             assert_eq!(missing, expected, "{pod}");
+        }
+    }
+
+    #[test]
+    fn a_missing_object_is_left_to_others_only_if_something_requests_it() {
+        let missing = Id::of(&json!({"kind": "Secret", "metadata": {"name": "tls"}}));
+        for (object, expected) in [
+            (json!({"apiVersion": "a.io/v1", "metadata": {}, "spec": {"secretName": "tls"}}), true),
+            (json!({"kind": "Service", "metadata": {"annotations": {"a.io/certificate": "tls"}}}), true),
+            (json!({"apiVersion": "a.io/v1", "metadata": {"name": "tls"}, "status": {"secret": "tls"}}), false),
+            (
+                json!({"kind": "Service", "metadata": {"labels": {"app": "tls"}}, "spec": {"selector": {"app": "tls"}}}),
+                false,
+            ),
+        ] {
+            let objects = vec![Rules::default().reduce(object.clone()).unwrap().into()];
+            assert_eq!(
+                is_left_to_others(&missing, &[Checkpoint { objects, ..Checkpoint::default() }]),
+                expected,
+                "{object}"
+            );
         }
     }
 

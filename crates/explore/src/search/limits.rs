@@ -82,6 +82,10 @@ impl Search<'_> {
         }
         if is_declared && self.runner.rules.strictness == Strictness::Strict {
             self.note_missing_crds(&reference.sequence.actions, &runs[0]);
+            for id in evidence::neglected(&reference.sequence.actions, &runs[0]) {
+                let message = format!("the operator did nothing for {id}, unlike for another {}", id.kind);
+                self.doubt(Some(Limit::MissingWork), message);
+            }
         }
         if is_given && !has_findings {
             self.note_assumptions(&runs[0]);
@@ -89,8 +93,8 @@ impl Search<'_> {
                 self.note_skipped_checks(&reference.sequence, &runs);
             }
         }
-        if is_declared && never_ready.is_empty() {
-            self.note_stalled_workloads(&runs[0]);
+        if is_declared {
+            self.note_stalled_workloads(&runs[0], !never_ready.is_empty());
         }
         for id in never_ready {
             let remedy = obstacle(&runs[0]).unwrap_or_else(|| match self.checks.pending_pods {
@@ -118,15 +122,26 @@ impl Search<'_> {
         }
     }
 
-    /// Records a doubt for each workload of the operator whose Pods never start, although no resource reports that.
-    fn note_stalled_workloads(&self, run: &Recording) {
-        if self.runner.rules.strictness == Strictness::Lenient || self.checks.pending_pods {
-            return;
-        }
+    /// Records a doubt for each workload of the operator whose Pods never start, or would not start on a real node.
+    fn note_stalled_workloads(&self, run: &Recording, is_reported: bool) {
+        let needs_pods = self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods;
         let written: BTreeSet<_> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
-        for id in &evidence::never_started(&run.checkpoints) & &written {
-            let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
-            self.doubt(Some(Limit::NeverReady), format!("{id} never had a ready Pod; {remedy}"));
+        if needs_pods && !is_reported {
+            for id in &evidence::never_started(&run.checkpoints) & &written {
+                let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
+                self.doubt(Some(Limit::NeverReady), format!("{id} never had a ready Pod; {remedy}"));
+            }
+        }
+        for (workload, needed) in evidence::missing_references(&run.checkpoints) {
+            if !written.contains(workload) || self.runner.rules.ignore.iter().any(|ignore| ignore.selects(&needed)) {
+                continue;
+            }
+            let message = format!("{workload} needs {needed}, which never exists, so real Pods would not start");
+            if needs_pods && !evidence::is_left_to_others(&needed, &run.checkpoints) {
+                self.doubt(Some(Limit::NeverReady), format!("{message}; create it, or pass it with --setup"));
+            } else {
+                self.outcome.lock().hints.insert(message);
+            }
         }
     }
 
@@ -166,12 +181,6 @@ impl Search<'_> {
         }
         for (id, path) in run.checkpoints.last().into_iter().flat_map(evidence::problems) {
             hints.insert(format!("{id} reports a problem in {} after the last step", &path[1..]));
-        }
-        let written: BTreeSet<_> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
-        for (workload, needed) in evidence::missing_references(&run.checkpoints) {
-            if written.contains(workload) && !self.runner.rules.ignore.iter().any(|ignore| ignore.selects(&needed)) {
-                hints.insert(format!("{workload} needs {needed}, which never exists, so real Pods would not start"));
-            }
         }
         let compared: BTreeSet<_> =
             run.checkpoints.iter().flat_map(|state| state.mentioned()).map(|it| &it.id).collect();
