@@ -1,6 +1,8 @@
 //! Deleting Applications.
 
-use client::{Client, DeleteParams, Patch, PatchParams};
+use std::sync::Arc;
+
+use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
 use keeper::internal::prune::Guard;
 use object::{Value, map};
 use runtime::status::is_deleted;
@@ -82,7 +84,12 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         return Ok(vec!["the manager completes the deletion, because you cannot remove ResourceTrackers".to_owned()]);
     }
     let guard = forecast::guard(&trackers, application);
-    let remains = find_remains(client, writer, application, &trackers, &guard).await;
+    // An Application that the user cannot see may want the data, so a forbidden list is an error.
+    let others = async {
+        let listed = client.api(&APPLICATIONS).list("", &ListParams::default()).await?;
+        Ok(listed.items.into_iter().map(Arc::new).collect())
+    };
+    let remains = find_remains(client, writer, application, others, &trackers, &guard).await;
     // If the manager has finished and the Application was created again, the trackers and objects may be the new one's.
     if client.api(&APPLICATIONS).find(namespace, name).await?.is_some_and(|current| current.uid() != uid) {
         return Ok(Vec::new());
@@ -128,6 +135,7 @@ pub(super) async fn find_remains(
     client: &Client,
     writer: Writer<'_>,
     application: &Value,
+    others: impl Future<Output = client::Result<Vec<Arc<Value>>>>,
     trackers: &Trackers,
     guard: &Guard,
 ) -> Result<(Garbage, Vec<Rival>), Error> {
@@ -139,7 +147,6 @@ pub(super) async fn find_remains(
         read => read?.0,
     };
     let renderer = Renderer { client, catalogue: &catalogue, fleet: writer.fleet, actor: None };
-    let others = namespaced::applications(client, application.namespace());
     let rivals = Box::pin(renderer.find_rivals(application, others, &garbage, guard)).await?;
     Ok((garbage, rivals))
 }

@@ -52,8 +52,9 @@ impl Applications {
         let policies = Policies::for_deletion(&application).map_err(|error| Error::Rejected(error.to_string()))?;
         let fleet = connected.clusters().fleet;
         let writer = Writer { fleet, owner: &owner, policies: &policies, orphans: false, actor: None };
+        let others = super::namespaced::applications(&self.client, application.namespace());
         let (mut garbage, mut rivals) =
-            delete::find_remains(&self.client, writer, &application, &trackers, &guard).await?;
+            delete::find_remains(&self.client, writer, &application, others, &trackers, &guard).await?;
         rivals.retain(|rival| rival.is_certain);
         garbage.note_rivals(rivals);
         Ok([garbage.losses(&garbage.decide(&guard)), unadopted].concat())

@@ -150,7 +150,7 @@ async fn render(client: &Client, application: &Value, revision: &Revision) -> Re
     Rendered::of(client, revision, &Placements::new(None, application)).await.unwrap_or_default()
 }
 
-/// Returns the Applications of all namespaces, or those of one if the user may not list the others.
+/// Returns the Applications of all namespaces, or those that the user may list. That is enough only for a preview.
 pub(super) async fn applications(client: &Client, namespace: &str) -> client::Result<Vec<Arc<Value>>> {
     let api = client.api(&APPLICATIONS);
     let listed = match api.list("", &ListParams::default()).await {

@@ -1,6 +1,9 @@
 //! A Secret stays with the claims that may need it, regardless of the order in which they and their workloads leave.
 
 use application::api::kinds;
+use application::multicluster::Fleet;
+use application::ops::delete;
+use client::Client;
 use client::resources::SECRETS;
 use keeper::internal::prune::Rules;
 use runtime::internal::Semantics;
@@ -112,5 +115,22 @@ async fn a_secret_that_a_definition_renames_is_held_beside_its_claim() {
         define("\"new\"").await;
         deploy(&hub, "{}", &[db("db", "value: 3")]).await;
         hub.expect(&format!("/default/data{held}")).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forced_deletion_keeps_data_and_password_if_the_other_applications_are_hidden() {
+    for is_hidden in [true, false] {
+        let hub = Hub::new(&[], Rules { semantics: Semantics::V0_5, ..Rules::default() }).await;
+        deploy(&hub, "{}", &[objects("data", &claim("data")), objects("secrets", PASSWORD)]).await;
+        let application = hub.f.ready("app").await;
+        hub.f.running.abort();
+        let connection = test_kit::Proxy::new(hub.f.connect());
+        connection.fail(&["GET /apis/core.oam.dev/v1beta1/applications"], 403, usize::from(is_hidden));
+        let client = Client::new(connection);
+        let fleet = Fleet::new(&client, keeper::Options::default(), None, "vela-system");
+        let left = delete::force(&client, &fleet, &application, false).await.unwrap();
+        let claim = hub.f.get(&CLAIMS, "data").await.filter(|claim| claim.meta_str("deletionTimestamp").is_empty());
+        assert_eq!([claim.is_some(), hub.f.get(&SECRETS, "password").await.is_some()], [is_hidden; 2], "{left:?}");
     }
 }
