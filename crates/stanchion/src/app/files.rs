@@ -29,6 +29,11 @@ pub fn read(file: &Path, publish_version: Option<&str>) -> Result<Vec<Value>, Fa
                 return Err(invalid(&format!("object {number}: {} is missing or not a string", path.join("."))));
             }
         }
+        // YAML reads names such as `n` and `123` as other types, which would select the default namespace.
+        let namespace = object.get("metadata").and_then(|metadata| metadata.get("namespace"));
+        if namespace.is_some_and(|namespace| !namespace.is_null() && namespace.as_str().is_none()) {
+            return Err(invalid(&format!("object {number}: metadata.namespace is not a string; put it in quotes")));
+        }
         if is_application(object) {
             remove_nulls(object);
             if let Some(version) = publish_version {

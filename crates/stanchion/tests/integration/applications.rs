@@ -175,6 +175,7 @@ fn what_cannot_be_done_is_told() {
         ("hello", "object 1: apiVersion is missing"),
         ("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}\n---\n{apiVersion: v1}", "object 2: kind is missing"),
         ("{apiVersion: v1, kind: ConfigMap}", "object 1: metadata.name is missing"),
+        ("{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: n}}", "metadata.namespace is not a string"),
         ("{apiVersion: v1, kind: Nothing, metadata: {name: a}}", "no matches for kind \"Nothing\" in version \"v1\""),
         ("a: [", "yaml: line 1"),
     ] {
