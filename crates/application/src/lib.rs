@@ -44,6 +44,7 @@ pub mod internal {
     pub use crate::api::error::Error as AdmissionError;
     pub use crate::api::semantics::{ConflictingSemantics, Semantics};
     pub use crate::api::suggestion::did_you_mean;
+    pub use crate::merge::three_way::merge_as_kubectl;
 
     /// The operations that the command line and the console share.
     pub mod operations {

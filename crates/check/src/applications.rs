@@ -22,7 +22,16 @@ pub fn validate_applications(
     let (objects, context) = all.split_at(reviewed.len());
     let (objects, context) = (objects.iter().map(|it| (it, Request::default())).collect(), context.iter().collect());
     let network = &crate::settings::Network::default();
-    let job = Job { network, objects, context, old: Vec::new(), templates: &[], options, target: Target::Assumed };
+    let job = Job {
+        network,
+        objects,
+        context,
+        old: Vec::new(),
+        templates: &[],
+        options,
+        target: Target::Assumed,
+        is_review: false,
+    };
     let renderings: Vec<_> = reviewed.iter().map(|(application, review)| rendering(application, review)).collect();
     let diagnostics = pipeline::diagnose_rendered(&Sandbox::start(&options.namespace, network)?, &job, &renderings);
     let findings = reviewed.iter().zip(diagnostics).map(|((application, _), diagnostics)| {

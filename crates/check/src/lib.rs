@@ -33,6 +33,7 @@ mod schemas;
 mod secrets;
 mod settings;
 mod summary;
+mod three_way;
 mod unknown;
 mod unserved;
 mod upgrade;

@@ -8,7 +8,9 @@ use crate::sandbox::{Mode, Sandbox, StartError, Verdict};
 use crate::schemas::JsonSchemas;
 use crate::settings::Network;
 use crate::validate::Options;
-use crate::{applications, apply, assumptions, breaking, decoding, node_ports, parallel, unknown, unserved, upgrade};
+use crate::{
+    applications, apply, assumptions, breaking, decoding, node_ports, parallel, three_way, unknown, unserved, upgrade,
+};
 use apiserver::catalogue::Resource;
 use object::Value;
 use std::collections::{HashMap, HashSet};
@@ -33,6 +35,8 @@ pub(crate) struct Job<'a> {
     pub options: &'a Options,
     pub network: &'a Network,
     pub target: Target,
+    /// Whether an update is merged as its deployer does, and has to be repeatable.
+    pub is_review: bool,
 }
 
 /// Returns the diagnostics of each object, followed by those of each object of the context.
@@ -56,6 +60,7 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
         sandbox,
         options: job.options,
         target: job.target,
+        is_review: job.is_review,
         schemas,
         parameters,
         has_default_class: values.iter().copied().any(upgrade::is_default_class),
@@ -169,6 +174,7 @@ struct Run<'a> {
     sandbox: &'a Sandbox,
     options: &'a Options,
     target: Target,
+    is_review: bool,
     schemas: JsonSchemas<'a>,
     /// The groups and kinds that policies use as parameters.
     parameters: HashSet<(&'a str, &'a str)>,
@@ -202,7 +208,8 @@ impl<'a> Run<'a> {
                 // The method decides which fields an update removes.
                 let request = Request { update: Update::Patch, ..request };
                 let verdict = self.store(ports.assign(object).as_ref().unwrap_or(object), None, request);
-                upgrade::bind_claim(sandbox, object, new, request.method);
+                let clears_volume = self.is_review && new.at(&["spec", "volumeName"]).is_some();
+                upgrade::bind_claim(sandbox, object, new, clears_volume || request.method == Method::Replace);
                 self.previous.insert(identity, verdict.error().map_or(Ok(object), |error| Err(error.message.clone())));
             }
             // Previous objects can depend on a CRD or a class that only the current files contain.
@@ -324,6 +331,11 @@ impl<'a> Run<'a> {
         };
         let mut verdict = self.send(resource, object, Some(old), method, mode);
         verdict.diagnostics.iter_mut().for_each(|diagnostic| upgrade::name_changes(diagnostic, old, object));
+        if self.is_review && verdict.error().is_none() {
+            let errors = self.errors_of_next_update(resource, old, object);
+            verdict.is_invalid = !errors.is_empty();
+            verdict.diagnostics.extend(errors);
+        }
         let recreates = request.update == Update::Accepted || request.update == Update::Force && verdict.is_invalid;
         let Some(rejection) = verdict.error().cloned() else {
             if let Some(field) = upgrade::unproven_binding(old, object, self.has_default_class) {
@@ -369,9 +381,26 @@ impl<'a> Run<'a> {
         verdict
     }
 
+    /// Returns the errors that an accepted update leaves for the following ones. When the type of a Service changes, the
+    /// server drops the fields of the previous type, but only once.
+    fn errors_of_next_update(&self, resource: &Resource, old: &Value, new: &Value) -> Vec<Diagnostic> {
+        if type_of(new) != ("", "v1", "Service") || old.at(&["spec", "type"]) == new.at(&["spec", "type"]) {
+            return Vec::new();
+        }
+        let mut errors = self.sandbox.create(resource, new, Mode::DryRun).diagnostics;
+        // The stored version holds the addresses and the ports.
+        errors.retain(|it| it.severity == Severity::Error && !it.message.contains("already allocated"));
+        errors.iter_mut().for_each(|it| it.message += "; the first update drops the field, but the next one fails");
+        errors
+    }
+
     fn send(&self, resource: &Resource, object: &Value, old: Option<&Value>, method: Method, mode: Mode) -> Verdict {
         let create_or_patch = |object: &Value| match old {
-            Some(old) => self.sandbox.patch(resource, &upgrade::patch(old, object), mode),
+            Some(old) => {
+                let merges = self.is_review && method != Method::Replace;
+                let merged = merges.then(|| three_way::update(self.sandbox, resource, old, object, mode)).flatten();
+                merged.unwrap_or_else(|| self.sandbox.patch(resource, &upgrade::patch(old, object), mode))
+            }
             None => self.sandbox.create(resource, object, mode),
         };
         match method {

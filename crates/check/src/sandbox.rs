@@ -129,6 +129,15 @@ impl Sandbox {
         self.send(Verb::Create, &self.collection(resource, object), object, mode)
     }
 
+    /// Returns the stored version of an object.
+    pub fn get(&self, resource: &Resource, object: &Value) -> Option<Value> {
+        let request = http::Request::get(self.location(resource, object)).body(bytes::Bytes::new()).ok()?;
+        self.runtime.block_on(async {
+            let (head, body) = self.server.handle(request, self.user.clone()).await.into_parts();
+            json::parse(&body.collect().await.ok()?.to_bytes()).ok().filter(|_| head.status.is_success())
+        })
+    }
+
     /// Applies a merge patch that includes the object's name and namespace.
     pub fn patch(&self, resource: &Resource, patch: &Value, mode: Mode) -> Verdict {
         self.send(Verb::MergePatch, &self.location(resource, patch), patch, mode)

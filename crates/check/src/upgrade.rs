@@ -2,7 +2,8 @@
 
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{origin, path, type_of};
-use crate::inventory::{Identity, Method};
+use crate::inventory::Identity;
+use crate::repository::fields::given;
 use crate::review::diff;
 use crate::sandbox::{Mode, Sandbox};
 use object::{Value, map};
@@ -22,8 +23,8 @@ pub(crate) fn identity<'a>(sandbox: &'a Sandbox, object: &'a Value) -> Option<Id
 }
 
 /// Marks a stored claim as bound, as a deployed one is, so that it can grow. One without a class has got the cluster's
-/// default, which is assumed to allow that.
-pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value, method: Method) {
+/// default, which is assumed to allow that. `needs_volume` is whether the update can remove the name of its volume.
+pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value, needs_volume: bool) {
     let Some(resource) = sandbox.resource(old).filter(|_| matches!(type_of(old), ("", _, "PersistentVolumeClaim")))
     else {
         return;
@@ -39,9 +40,9 @@ pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value, method: Me
             Mode::Store,
         );
     }
-    // Only a replacement can remove the name of the volume. The patch is rejected if the claim already has one.
-    if method == Method::Replace {
-        let spec = map! { "volumeName" => new.str_at(&["spec", "volumeName"]).unwrap_or("assumed") };
+    // The patch is rejected if the claim already has a volume.
+    if needs_volume {
+        let spec = map! { "volumeName" => given(new, &["spec", "volumeName"]).unwrap_or("assumed") };
         sandbox.patch(&resource, &map! { "metadata" => metadata.clone(), "spec" => spec }.into(), Mode::Store);
     }
     let status = map! { "phase" => "Bound", "capacity" => old.at(&["spec", "resources", "requests"]).cloned() };

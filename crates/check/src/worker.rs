@@ -54,10 +54,11 @@ pub enum WorkerError {
 }
 
 /// Encodes the request for a worker.
-pub(crate) fn request(Job { objects, context, old, templates, options, network, .. }: &Job) -> String {
+pub(crate) fn request(Job { objects, context, old, templates, options, network, is_review, .. }: &Job) -> String {
     let header = Value::Object(map! {
         "namespace" => options.namespace.as_str(),
         "ignoreMissingSchemas" => options.ignore_missing_schemas,
+        "review" => *is_review,
         "clusterIPs" => network.service_cluster_ip_range.clone(),
         "nodePorts" => network.service_node_port_range.clone(),
         "templates" => templates.to_vec(),
@@ -108,8 +109,9 @@ pub fn serve(mut input: impl Read, mut output: impl Write) -> Result<(), WorkerE
     let range = |key| header.str_at(&[key]).map(str::to_owned);
     let network =
         &Network { service_cluster_ip_range: range("clusterIPs"), service_node_port_range: range("nodePorts") };
-    let job =
-        Job { network, objects, context, old, templates: &templates, options: &options, target: Target::Requested };
+    let is_review = header.get("review") == Some(&Value::Bool(true));
+    let target = Target::Requested;
+    let job = Job { network, objects, context, old, templates: &templates, options: &options, target, is_review };
     let reply: String = pipeline::diagnose(&job)?.iter().map(line).collect();
     output.write_all(reply.as_bytes())?;
     Ok(output.flush()?)

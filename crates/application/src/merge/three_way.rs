@@ -228,6 +228,16 @@ fn definition(object: &Value) -> Option<&'static Definition> {
     normalize::built_in(object)?.definition()
 }
 
+/// Returns a live object of a built-in kind after a client-side apply, exactly as kubectl and Helm merge it.
+///
+/// # Errors
+///
+/// If an object does not have the shape of its kind.
+pub fn merge_as_kubectl([old, new, live]: [&Map; 3], definition: &'static Definition) -> Result<Map, StrategicError> {
+    let patch = patch::strategic::three_way(old, new, live, &Type::of(definition), true)?;
+    patch::strategic::apply(live.clone(), patch, &Type::of(definition))
+}
+
 /// A place in a built-in type, for the strategic merge.
 struct Type(Option<PatchSchema>);
 

@@ -189,7 +189,8 @@ impl<'a> Objects<'a> {
         let unused = self.by_name.keys().filter(|other| other[..2] == target[..2] && !self.used.contains(*other));
         let is_similar =
             |other: &&str| (1..=(name.len() / 4).min(2)).contains(&distance(&letters(other), &letters(name)));
-        if let Some(similar) = unused.map(|[.., other]| *other).filter(is_similar).min() {
+        let unused = unused.map(|[.., other]| *other);
+        if let Some(similar) = unused.filter(|other| is_similar(other) || is_generated_from(other, name)).min() {
             return Some(format!("the cluster's objects have no {kind} {name}; did you mean {similar}?"));
         }
         let is_generated = |other: &Name| other[..2] == ["StatefulSet", namespace] && name.contains(other[2]);
@@ -262,6 +263,12 @@ fn missing_part(Reference { kind, name, part, .. }: &Reference, offered: &[Strin
         _ => format!("it has {}", offered.join(", ")),
     };
     Some(format!("{kind} {name} has no {noun} {part}; {hint}"))
+}
+
+/// Returns whether a name is that of a kustomize generator, followed by the hash of its content.
+pub(crate) fn is_generated_from(name: &str, generator: &str) -> bool {
+    let hash = name.strip_prefix(generator).and_then(|rest| rest.strip_prefix('-')).unwrap_or_default();
+    hash.len() == 10 && hash.chars().all(|c| "2456789bcdfghkmt".contains(c))
 }
 
 fn is_remote(manifest: &Manifest) -> bool {

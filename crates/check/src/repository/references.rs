@@ -7,6 +7,7 @@ use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
+use crate::references::is_generated_from;
 use crate::unknown;
 use base64::Engine;
 use object::Value;
@@ -75,8 +76,9 @@ impl References {
     /// Returns the severity and a hint for a required object that is not among the files. A near miss is a warning.
     pub fn suggest(&self, [kind, _, name]: Reference<'_>) -> (Severity, String) {
         let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
+        let is_similar = |other: &str| distance(&letters(other), &letters(name)) == 1 || is_generated_from(other, name);
         let others = self.0.keys().filter(|(other, _)| other == kind && self.get(kind, name).next().is_none());
-        match others.map(|(_, other)| other).filter(|other| distance(&letters(other), &letters(name)) == 1).min() {
+        match others.map(|(_, other)| other).filter(|other| is_similar(other)).min() {
             Some(similar) => (Severity::Warning, format!("; did you mean {similar}?")),
             None => (Severity::Note, String::new()),
         }

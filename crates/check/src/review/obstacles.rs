@@ -8,12 +8,13 @@ use super::{Change, Review, is_accepted, names, prerequisites, quotas, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{is_crd, type_of};
-use crate::inventory::{Entry, Extent, Site, Tool, Update, has_flux_option};
+use crate::inventory::{Entry, Extent, Method, Site, Tool, Update, has_flux_option};
 use crate::proof::Judgement;
 use crate::repository::fields::{entries, given, is_true};
 use crate::unknown::has_placeholder;
 use object::Value;
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 
 /// Returns the obstacles that the change introduces. `changes` are its effects on the objects.
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes: &[Change]) -> Vec<Finding> {
@@ -39,7 +40,11 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
         warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
         warnings.extend(before.and_then(|before| lost_substitution(before, entry)));
-        warnings.extend(before.is_none().then(|| moved_ciphertext(review, entry)).flatten());
+        if before.is_none() {
+            warnings.extend(moved_ciphertext(review, entry));
+            warnings.extend(replaced_claim(entry));
+            warnings.extend(prerequisites::unconsumed_claim(review, entry));
+        }
         warnings.extend(absent_namespace(entry, &mut namespaces));
         warnings.extend(late.remove(&position));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
@@ -65,6 +70,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             findings.push(manifest.finding(Diagnostic::new(judgement.severity, "", judgement.explain(&message))));
         }
     }
+    findings.extend(unlisted_files(review));
     let mut known = HashSet::new();
     for old in review.old.deployers {
         let obstacles = old_projects.deny_application(old).into_iter().chain(old_waits.deadlock(old));
@@ -83,6 +89,17 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     }
     findings.dedup();
     findings
+}
+
+/// Reports the new objects that nothing deploys, although they lie beside deployed ones.
+fn unlisted_files(review: &Review) -> Vec<Finding> {
+    let directory = |entry: &Entry| Path::new(entry.manifest.file()).parent().map(Path::to_owned);
+    let in_use = review.new.entries.iter().filter(|entry| !entry.deployer.is_unreached());
+    let in_use: HashSet<_> = in_use.map(directory).collect();
+    let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
+    let unlisted = added.map(|(_, new)| new).filter(|new| new.deployer.is_unused() && in_use.contains(&directory(new)));
+    let message = "it is new, but nothing deploys it; list its file in a kustomization";
+    unlisted.map(|entry| entry.manifest.finding(Diagnostic::new(Severity::Note, "", message))).collect()
 }
 
 /// Returns the namespaces that each cluster creates or used before. A cluster that creates none gets them elsewhere, and
@@ -151,6 +168,20 @@ fn lost_substitution(before: &Entry, after: &Entry) -> Option<String> {
     };
     let (name, _) = field::leaves("", new).into_iter().find(is_left)?;
     Some(format!("the variable in {name} is no longer substituted, so it is deployed as written"))
+}
+
+/// Reports a new claim that its deployer replaces in each later rollout.
+fn replaced_claim(Entry { manifest, deployer, .. }: &Entry) -> Option<String> {
+    let is_replaced = manifest.kind() == "PersistentVolumeClaim"
+        && deployer.update_method(manifest) == Method::Replace
+        && !deployer.skips_unchanged()
+        && !deployer.runs_as_hook(&manifest.value);
+    let outcome = match deployer.request(manifest).update {
+        Update::Force => "deletes its data",
+        _ if given(&manifest.value, &["spec", "volumeName"]).is_none() => "fails once it is bound",
+        _ => return None,
+    };
+    is_replaced.then(|| format!("{} replaces it in each later rollout, which {outcome}", deployer.name))
 }
 
 /// Reports a new SealedSecret with a value that was sealed for another name or namespace.

@@ -6,7 +6,8 @@ use crate::input::{Manifest, is_namespaced, type_of};
 use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Extent, Site, Stage, Tool, has_argo_option};
 use crate::references::{self, Name};
-use crate::repository::fields::{is_true, list, text};
+use crate::repository::fields::{given, is_true, list, text};
+use crate::upgrade::is_default_class;
 use object::Value;
 use std::collections::{HashMap, HashSet};
 
@@ -160,4 +161,29 @@ pub(super) fn late<'a>(review: &Review<'a>, waits: &Waits<'a>) -> HashMap<usize,
         }
     }
     messages
+}
+
+/// Reports a new claim that binds only with its first Pod, while Argo CD waits for it before it applies that.
+pub(super) fn unconsumed_claim(review: &Review, claim: &Entry) -> Option<String> {
+    let Entry { manifest, deployer, .. } = *claim;
+    if deployer.tool != Tool::Argo || manifest.kind() != "PersistentVolumeClaim" {
+        return None;
+    }
+    let neighbours = || review.new.entries.iter().filter(|other| other.deployer.site == deployer.site);
+    let is_own_class = |class: &&Value| match manifest.value.str_at(&["spec", "storageClassName"]) {
+        Some(name) => class.name() == name,
+        None => is_default_class(class),
+    };
+    let classes = neighbours().filter(|other| other.manifest.kind() == "StorageClass");
+    let class = classes.map(|class| &class.manifest.value).find(is_own_class)?;
+    let is_deferred = text(class, &["volumeBindingMode"]) == "WaitForFirstConsumer"
+        && given(&manifest.value, &["spec", "volumeName"]).is_none();
+    let mounts =
+        |other: &&Entry| references::needs_of_pods(&other.manifest.value).contains(&references::name(manifest));
+    let is_later = |user: &&Entry| {
+        key(user.deployer) == key(deployer) && deployer.turn(user.manifest, true) > deployer.turn(manifest, true)
+    };
+    let users = Vec::from_iter(neighbours().filter(mounts));
+    (is_deferred && !users.is_empty() && users.iter().all(is_later))
+        .then(|| "it binds only when a Pod uses it, but the sync waits for it first; give both one wave".to_owned())
 }

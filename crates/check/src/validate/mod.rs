@@ -297,11 +297,14 @@ impl<'a> Check<'a> {
                 unknown::mark_outdated(stored.to_mut(), fields);
             }
             requests::own_removed_keys(entry, old, &mut stored);
+            requests::drop_blank_binding(entry, settings, &mut stored);
             Some(stored)
         };
         let stored: Vec<Option<Cow<Value>>> = (0..entries.len()).map(updated).collect();
         let previous: Vec<Option<&Value>> = stored.iter().map(Option::as_deref).collect();
-        let value = |position: &usize| &entries[*position].manifest.value;
+        let mut sent = Vec::from_iter(entries.iter().map(|entry| Cow::Borrowed(&entry.manifest.value)));
+        entries.iter().zip(&mut sent).for_each(|(entry, object)| requests::drop_blank_binding(entry, settings, object));
+        let value = |position: &usize| &*sent[*position];
         let supplied: Vec<&Value> = self.sources.manifests.iter().map(|manifest| &manifest.value).collect();
         let affects_others =
             pipeline::affects_others(entries.iter().map(|it| &it.manifest.value).chain(supplied.iter().copied()));
@@ -339,6 +342,7 @@ impl<'a> Check<'a> {
                 options: &settings.options,
                 network: &settings.network,
                 target: if settings.versions.is_empty() { Target::Assumed } else { Target::Requested },
+                is_review: settings.reviews,
             };
             let mut diagnostics = runner(&job)?;
             if settings.reviews || settings.semantics >= Semantics::V0_5 {

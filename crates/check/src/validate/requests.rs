@@ -4,6 +4,7 @@ use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::{is_namespaced, type_of};
 use crate::inventory::{Entry, Method, Request, Tool, Update};
 use crate::repository::fields::{entries, given};
+use crate::settings::Settings;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use object::Value;
 use std::borrow::Cow;
@@ -79,5 +80,17 @@ pub(super) fn own_removed_keys(Entry { manifest, deployer, .. }: &Entry, old: &V
         let secret = stored.to_mut();
         secret.remove_at(&["stringData", key]);
         secret.set_at(&["data", key], BASE64_STANDARD.encode(value.as_str().unwrap_or_default()).into());
+    }
+}
+
+/// Removes the blank fields of a claim that Flux's conversion to a Go type drops. They would clear its binding.
+pub(super) fn drop_blank_binding(entry: &Entry, settings: &Settings, claim: &mut Cow<Value>) {
+    if !settings.reviews || entry.deployer.tool != Tool::Flux || entry.manifest.kind() != "PersistentVolumeClaim" {
+        return;
+    }
+    for (key, blank) in [("storageClassName", Value::Null), ("volumeName", Value::Null), ("volumeName", "".into())] {
+        if claim.at(&["spec", key]) == Some(&blank) {
+            claim.to_mut().remove_at(&["spec", key]);
+        }
     }
 }

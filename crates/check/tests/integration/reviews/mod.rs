@@ -13,6 +13,7 @@ mod interim;
 mod leftovers;
 mod marks;
 mod masking;
+mod merges;
 mod obstacles;
 mod prerequisites;
 mod references;

@@ -82,3 +82,22 @@ fn a_kustomization_that_waits_for_its_pods_blocks_its_dependants() {
         expect(&report, LATE, is_late);
     }
 }
+
+#[test]
+fn a_claim_that_waits_for_its_pod_cannot_precede_it() {
+    let job =
+        JOB.replace("restartPolicy", "volumes: [{name: a, persistentVolumeClaim: {claimName: data}}], restartPolicy");
+    for (mode, wave, is_stuck) in
+        [("WaitForFirstConsumer", -1, true), ("WaitForFirstConsumer", 0, false), ("Immediate", -1, false)]
+    {
+        let class = format!(
+            "{{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {{name: a}}, provisioner: a, volumeBindingMode: {mode}}}"
+        );
+        let claim = annotated(&claim_of_class("a"), &format!("argocd.argoproj.io/sync-wave: '{wave}'"));
+        let report = review(
+            &[("shop.yaml", APPLICATION), ("apps/a.yaml", &class)],
+            &[("apps/b.yaml", &claim), ("apps/c.yaml", &job)],
+        );
+        expect(&report, "give both one wave", is_stuck);
+    }
+}
