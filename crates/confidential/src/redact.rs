@@ -84,9 +84,36 @@ impl Redactor {
             for form in [escaped, &printed, value, &STANDARD.encode(value)] {
                 message = message.replace(form, MASK);
             }
+            if message.contains(['%', '+']) && !value.chars().all(|c| c.is_ascii_alphanumeric()) {
+                message = without_url_form(&message, value);
+            }
         }
         message
     }
+}
+
+/// Masks a value as a URL quotes it. Libraries differ in the characters that they escape.
+fn without_url_form(message: &str, value: &str) -> String {
+    let length_of = |text: &[u8], byte: u8| {
+        let code = text.strip_prefix(b"%").and_then(|rest| str::from_utf8(rest.get(..2)?).ok());
+        match text.first() {
+            _ if code.and_then(|digits| u8::from_str_radix(digits, 16).ok()) == Some(byte) => Some(3),
+            Some(first) if *first == byte || (*first, byte) == (b'+', b' ') => Some(1),
+            _ => None,
+        }
+    };
+    let mut masked = String::new();
+    let mut rest = message;
+    while let Some(first) = rest.chars().next() {
+        let end = value.bytes().try_fold(0, |end, byte| Some(end + length_of(&rest.as_bytes()[end..], byte)?));
+        let (text, remainder) = match end.and_then(|end| rest.get(end..)) {
+            Some(remainder) => (MASK, remainder),
+            None => rest.split_at(first.len_utf8()),
+        };
+        masked.push_str(text);
+        rest = remainder;
+    }
+    masked
 }
 
 /// Returns a number as Go prints a float with an exponent. Helm holds every number in values as a float.
@@ -132,6 +159,7 @@ mod tests {
             (r#"Invalid value: "hunter2" or "aHVudGVyMg==""#, r#"Invalid value: "***" or "***""#),
             ("failed to reach db://app:swordfish@host", "failed to reach db://app:***@host"),
             (r#"a"b<c\d, a\"b<c\\d, a\"b\u003cc\\d"#, "***, ***, ***"),
+            ("é://a%22b%3Cc%5cd@host/%, ?p=a%22b<c%5Cd%", "é://***@host/%, ?p=***%"),
             ("bad 73619284 or 7.3619284e+07", "bad *** or ***"),
             ("app is public", "app is public"),
         ] {
