@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
-`injects-ca`, `loses-lease`, `needs-crd`, `one-replica`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -43,12 +43,17 @@ def reconcile(database: Json) -> None:
         return
     if "exits-on-switch" in BUGS and any(value is True for value in database["spec"].values()):
         raise SystemExit(3)
+    if "panics" in BUGS and database["spec"]["replicas"] > 1:
+        print("ERROR Observed a panic: invalid memory address", flush=True)
+        return
     if "external" in BUGS:
         report_external_work(database)
         return
     old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
     data = {key: str(value) for key, value in database.get("spec", {}).items() if key != "tier" or "copies-tier" in BUGS}
     data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())
+    if "large" in BUGS:
+        data["padding"] = "x" * 200_000
     if "copies-token" in BUGS:
         data["url"] = f"postgres://app:{PROCESS_ID}@db"
         print("connecting to", data["url"], flush=True)
@@ -59,6 +64,10 @@ def reconcile(database: Json) -> None:
     if "wipes" in BUGS:
         if data != old:
             send("DELETE", f"{CLAIMS}/{name}", tolerated=404)
+        send("POST", CLAIMS, {"metadata": {"name": name}, "spec": CLAIM_SPEC}, tolerated=409)
+    if "wipes-others" in BUGS:
+        if uid not in reconciled:
+            send("DELETE", CLAIMS)
         send("POST", CLAIMS, {"metadata": {"name": name}, "spec": CLAIM_SPEC}, tolerated=409)
     if "fixed-size" in BUGS:
         spec = CLAIM_SPEC | {"resources": {"requests": {"storage": f"{data['replicas']}Gi"}}}

@@ -493,12 +493,12 @@ def test_a_stored_default_excuses_no_other_difference(work: Path) -> None:
 
 
 def test_a_workload_without_a_ready_pod_is_no_result(work: Path) -> None:
-    expect(undisturbed(work, 2, "unschedulable", "small.yaml").stderr, "Deployment default/db never had a ready Pod")
+    expect(undisturbed(work, 2, "unschedulable", "small.yaml").stderr, "Deployment default/db is left without a ready Pod")
     undisturbed(work, 0, "unschedulable", "small.yaml", accept=["never-ready"])
 
 
 def test_a_workload_without_its_service_account_is_no_result(work: Path) -> None:
-    expect(undisturbed(work, 2, "forgets-account", "small.yaml").stderr, "needs ServiceAccount default/db, which never exists")
+    expect(undisturbed(work, 2, "forgets-account", "small.yaml").stderr, "needs ServiceAccount default/db, which is absent")
     (work / "account.yaml").write_text("{apiVersion: v1, kind: ServiceAccount, metadata: {name: db}}")
     undisturbed(work, 0, "forgets-account", f"{work}/account.yaml", "small.yaml")
 
@@ -508,6 +508,20 @@ def test_a_resource_that_the_operator_neglects_is_no_result(work: Path) -> None:
     steps = ["small.yaml", f"{work}/other.yaml"]
     expect(undisturbed(work, 2, "only-first", *steps).stderr, "did nothing for Database default/other")
     undisturbed(work, 0, "", *steps)
+
+
+def test_a_crash_after_a_large_write_ends(work: Path) -> None:
+    inject(work, 0, "large", {"type": "crash", "write": {"verb": "create", "resource": "configmaps", "nth": 1}})
+
+
+def test_a_recovered_panic_is_a_finding(work: Path) -> None:
+    expect(undisturbed(work, 1, "panics", "small.yaml", "large.yaml").stdout, "The operator panics")
+
+
+def test_a_new_resource_must_not_destroy_the_data_of_another(work: Path) -> None:
+    (work / "other.yaml").write_text((HERE / "small.yaml").read_text().replace("name: db", "name: other"))
+    result = undisturbed(work, 1, "wipes-others", "small.yaml", f"{work}/other.yaml", oracles=["history"])
+    expect(result.stdout, "PersistentVolumeClaim default/db is deleted without any fault")
 
 
 def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:

@@ -1,6 +1,7 @@
 //! Decides whether an undisturbed run shows that the operator has done its work.
 
 use crate::checks::Strictness;
+use crate::generate;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
 use crate::state::{Change, Checkpoint, Fields, Id, Object, Readiness, Symptom, is_within, text};
@@ -16,7 +17,8 @@ const ATTEMPTS: [&str; 8] =
     ["observedgeneration", "progress", "reconciling", "pending", "paused", "suspended", "attempt", "retr"];
 
 /// The ends of the paths by which a Pod template refers to an object that its Pods need, with the object's kind.
-const REFERENCES: [(&str, &str); 8] = [
+const REFERENCES: [(&str, &str); 9] = [
+    (".persistentVolumeClaim.claimName", "PersistentVolumeClaim"),
     (".serviceAccountName", "ServiceAccount"),
     (".secret.secretName", "Secret"),
     (".secret.name", "Secret"),
@@ -55,45 +57,79 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
     reports.into_keys().collect()
 }
 
-/// Returns the workloads that requested Pods, and had no ready one after any step.
-pub(crate) fn never_started(states: &[Checkpoint]) -> BTreeSet<&Id> {
+/// Returns the workloads that request Pods and have no ready one, unless they only wait for a later step.
+pub(crate) fn stalled(states: &[Checkpoint]) -> BTreeSet<&Id> {
     let count = |object: &Object, paths: [&str; 2]| {
         paths.iter().find_map(|path| object.fields.get(*path)?.as_u64()).unwrap_or_default()
     };
-    let workloads = || states.iter().flat_map(|state| &state.objects).filter(|object| object.id.is_workload());
-    let with = |paths| BTreeSet::from_iter(workloads().filter(|it| count(it, paths) > 0).map(|it| &it.id));
-    &with([".spec.replicas", ".status.desiredNumberScheduled"])
-        - &with([".status.readyReplicas", ".status.numberReady"])
+    let mut histories = BTreeMap::<&Id, Vec<bool>>::new();
+    for workload in states.iter().flat_map(|state| &state.objects).filter(|object| object.id.is_workload()) {
+        if count(workload, [".spec.replicas", ".status.desiredNumberScheduled"]) > 0 {
+            let is_ready = count(workload, [".status.readyReplicas", ".status.numberReady"]) > 0;
+            histories.entry(&workload.id).or_default().push(is_ready);
+        }
+    }
+    histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(id, _)| id).collect()
 }
 
-/// Returns the workloads that need an object which exists after no step, each with that object. Simulated Pods start
-/// without it, which lets the exploration continue if another product would create it.
+/// Returns whether something that is checked after each step starts to hold at some step, and then holds for good.
+fn is_sound(history: &[bool]) -> bool {
+    history.is_sorted() && history.contains(&true)
+}
+
+/// Returns whether a workload of a state has a Pod that is not ready.
+pub(crate) fn has_unready_pods(state: &Checkpoint) -> bool {
+    state.objects.iter().filter(|object| object.id.is_workload()).any(|workload| {
+        let count = |paths: [&str; 2]| paths.iter().find_map(|path| workload.fields.get(*path)?.as_u64());
+        count([".status.replicas", ".status.desiredNumberScheduled"]).filter(|count| *count > 0)
+            > count([".status.readyReplicas", ".status.numberReady"])
+    })
+}
+
+/// Returns the workloads that need an absent object, each with that object, unless they only wait for a later step.
+/// Simulated Pods start without most objects, which lets the exploration continue if another product would create one.
 pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Id)> {
-    let objects = || states.iter().flat_map(|state| &state.objects);
-    let mut references = BTreeSet::new();
-    for workload in objects().filter(|object| object.id.is_workload()) {
-        for (path, name) in workload.fields.iter().filter(|(path, _)| is_within(path, ".spec.template.spec")) {
-            let Some((_, kind)) = REFERENCES.iter().find(|(end, _)| path.ends_with(end)) else { continue };
-            let optional =
-                path.rsplit_once('.').and_then(|(parent, _)| workload.fields.get(&format!("{parent}.optional")));
-            if optional != Some(&Value::Bool(true)) {
-                let metadata = json!({"namespace": workload.id.namespace, "name": name});
-                references.insert((&workload.id, Id::of(&json!({"kind": kind, "metadata": metadata}))));
+    let mut histories = BTreeMap::<(&Id, Id), Vec<bool>>::new();
+    for state in states {
+        for workload in state.objects.iter().filter(|object| object.id.is_workload() && !object.is_terminating()) {
+            for needed in needs(workload) {
+                let exists = state.objects.iter().any(|object| needed.stands_for(&object.id));
+                histories.entry((&workload.id, needed)).or_default().push(exists);
             }
         }
     }
-    references.retain(|(_, needed)| !objects().any(|object| needed.stands_for(&object.id)));
-    references
+    histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(reference, _)| reference).collect()
+}
+
+/// Returns the objects without which the Pods of a workload do not start.
+fn needs(workload: &Object) -> BTreeSet<Id> {
+    let mut needed = BTreeSet::new();
+    for (path, name) in workload.fields.iter().filter(|(path, _)| is_within(path, ".spec.template.spec")) {
+        let Some((_, kind)) = REFERENCES.iter().find(|(end, _)| path.ends_with(end)) else { continue };
+        let optional = path.rsplit_once('.').and_then(|(parent, _)| workload.fields.get(&format!("{parent}.optional")));
+        // A claim template replaces the volume of the same name.
+        let is_replaced = workload.fields.iter().any(|(field, volume)| {
+            is_within(field, ".spec.volumeClaimTemplates")
+                && field.ends_with(".metadata.name")
+                && is_within(path, &format!(".spec.template.spec.volumes.{}", text(volume)))
+        });
+        if optional != Some(&Value::Bool(true)) && !is_replaced {
+            needed
+                .insert(Id::of(&json!({"kind": kind, "metadata": {"namespace": workload.id.namespace, "name": name}})));
+        }
+    }
+    needed
 }
 
 /// Returns whether the operator leaves a missing object to others: a custom resource or an annotation has its name, as
-/// the user's sample or a request for a certificate does.
+/// the user's sample or a request for a certificate does, or the name comes from a generated edit.
 pub(crate) fn is_left_to_others(missing: &Id, states: &[Checkpoint]) -> bool {
-    states.iter().flat_map(|state| &state.objects).any(|object| {
-        let is_custom = object.id.builtin_kind().is_empty();
-        let is_request = |path: &str| is_within(path, if is_custom { ".spec" } else { ".metadata.annotations" });
-        object.fields.iter().any(|(path, value)| is_request(path) && *value == *missing.name)
-    })
+    missing.name.contains(generate::WORD)
+        || states.iter().flat_map(|state| &state.objects).any(|object| {
+            let is_custom = object.id.builtin_kind().is_empty();
+            let is_request = |path: &str| is_within(path, if is_custom { ".spec" } else { ".metadata.annotations" });
+            object.fields.iter().any(|(path, value)| is_request(path) && *value == *missing.name)
+        })
 }
 
 /// Returns the custom resources for which the operator has done nothing, although it works on others of their kind.
@@ -324,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_workload_needs_a_ready_pod_after_some_step() {
+    fn a_workload_must_get_a_ready_pod_and_keep_one() {
         let replicated = |wanted, ready| json!({"spec": {"replicas": wanted}, "status": {"readyReplicas": ready}});
         let daemons = |wanted, ready| json!({"status": {"desiredNumberScheduled": wanted, "numberReady": ready}});
         for (kind, versions, expected) in [
@@ -332,6 +368,7 @@ mod tests {
             ("Deployment", vec![replicated(0, 0)], 0),
             ("StatefulSet", vec![replicated(3, 0), replicated(0, 0)], 1),
             ("StatefulSet", vec![replicated(3, 0), replicated(3, 1)], 0),
+            ("StatefulSet", vec![replicated(3, 1), replicated(3, 0), replicated(3, 1)], 1),
             ("DaemonSet", vec![daemons(1, 0)], 1),
             ("DaemonSet", vec![daemons(1, 1)], 0),
             ("DaemonSet", vec![daemons(0, 0)], 0),
@@ -341,7 +378,22 @@ mod tests {
                 object["metadata"] = json!({});
                 Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }
             }));
-            assert_eq!(never_started(&states).len(), expected, "{kind} {versions:?}");
+            assert_eq!(stalled(&states).len(), expected, "{kind} {versions:?}");
+        }
+    }
+
+    #[test]
+    fn a_stalled_rollout_has_unready_pods() {
+        for (status, expected) in [
+            (json!({"replicas": 4, "readyReplicas": 3}), true),
+            (json!({"replicas": 1}), true),
+            (json!({"desiredNumberScheduled": 2, "numberReady": 1}), true),
+            (json!({"replicas": 3, "readyReplicas": 3}), false),
+            (json!({"replicas": 0}), false),
+        ] {
+            let object = Rules::default().reduce(json!({"kind": "StatefulSet", "metadata": {}, "status": status}));
+            let state = Checkpoint { objects: vec![object.unwrap().into()], ..Checkpoint::default() };
+            assert_eq!(has_unready_pods(&state), expected, "{status}");
         }
     }
 
@@ -363,12 +415,14 @@ mod tests {
                 json!({"kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}}),
                 json!({"kind": "Secret", "metadata": metadata}),
             ];
-            let states = objects.map(|object| Checkpoint {
-                objects: vec![Rules::default().reduce(object).unwrap().into()],
-                ..Checkpoint::default()
-            });
+            let [workload, secret] =
+                objects.map(|object| std::sync::Arc::new(Rules::default().reduce(object).unwrap()));
+            let mut states = [vec![workload.clone()], vec![workload, secret]]
+                .map(|objects| Checkpoint { objects, ..Checkpoint::default() });
             let missing: String = missing_references(&states).iter().map(|(_, id)| id.to_string()).collect();
             assert_eq!(missing, expected, "{pod}");
+            states.reverse();
+            assert_eq!(missing_references(&states).is_empty(), pod.to_string().contains("optional"), "{pod}");
         }
     }
 

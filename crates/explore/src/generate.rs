@@ -15,7 +15,7 @@ use std::hash::Hasher;
 /// The depth below which fields are not visited.
 const MAX_DEPTH: usize = 12;
 /// The key of a new map entry, and the value of a string about which nothing is known.
-const WORD: &str = "explore";
+pub(crate) const WORD: &str = "explore";
 /// The ends of the names of the fields that specify a number of instances or the size of a volume.
 const AMOUNTS: [&str; 4] = ["replicas", "size", "count", "storage"];
 /// Values for the strings whose name or format ends with one of the words.

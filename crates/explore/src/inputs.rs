@@ -205,6 +205,14 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
         {
             true
         }
+        // A copy of the custom resource's generation counts its edits.
+        Symptom::Field { field, actual: Some(number), expected: Some(_), .. }
+            if field.contains("metadata.")
+                && field.to_lowercase().ends_with("generation")
+                && number.trim_matches('"').parse::<u64>().is_ok() =>
+        {
+            true
+        }
         // A rollout can stay stuck on a Pod of a version that the user has already replaced.
         Symptom::Field { object, field, actual, expected }
             if object.is_workload() && field == "status.readyReplicas" =>

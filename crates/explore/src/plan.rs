@@ -146,6 +146,8 @@ pub(crate) fn children(runs: &[Recording], step: usize) -> Children {
 fn is_replaceable(name: &Id, object: &Object) -> bool {
     match name.builtin_kind() {
         "Job" => false,
+        // A custom resource with a date in its name stands for one scheduled run, as a Job does.
+        "" if name.name.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() >= "YYYYMMDD".len()) => false,
         // A finished Pod with a generated name has served as a Job.
         "Pod" if *name != object.id => object.stops_pods(None),
         _ => !object.has_content(),

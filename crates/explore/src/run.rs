@@ -9,8 +9,8 @@ use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
 use crate::rig::{
-    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, Process, Rejection, StepError, Template, Topic,
-    User, Watches,
+    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, PanicWatch, Process, Rejection, StepError,
+    Template, Topic, User, Watches,
 };
 use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
@@ -106,6 +106,11 @@ impl Recording {
     pub fn log(&self) -> PathBuf {
         self.directory.path().join(LOG)
     }
+
+    /// Returns whether the operator has changed an object.
+    pub fn has_written(&self, id: &Id) -> bool {
+        self.activities.iter().flat_map(|activity| &activity.writes).any(|write| write.id == *id)
+    }
 }
 
 impl Runner<'_> {
@@ -180,6 +185,7 @@ impl Runner<'_> {
                 clock,
                 checkpoints,
                 activities,
+                panics: PanicWatch::default(),
                 deleted_child: None,
                 hints: Vec::new(),
             };
@@ -250,6 +256,7 @@ struct Run<'a> {
     cluster: Cluster,
     endpoint: Option<Endpoint<'a>>,
     log: PathBuf,
+    panics: PanicWatch,
     clock: Clock,
     checkpoints: Vec<Checkpoint>,
     activities: Vec<Activity>,
@@ -587,9 +594,15 @@ impl Run<'_> {
         let has_stepped = self.user.advance(&self.cluster)?;
         self.runner.products.finish_deletions(&self.cluster).await;
         tokio::time::sleep(TICK).await;
-        if let Some(status) = self.operator.as_mut().and_then(Process::exit_status) {
+        let status = self.operator.as_mut().and_then(Process::exit_status);
+        let has_panicked = self.runner.rules.strictness == Strictness::Strict && self.panics.has_new_panic(&self.log);
+        if status.is_some() || has_panicked {
             self.cluster.interceptor.state().journal.catch_up().map_err(|error| Error::Rig(error.into()))?;
-            let exit = (!rig::has_lost_election(&self.log)).then(|| Symptom::Exited { status: status.to_string() });
+            let exit = match status {
+                Some(_) if rig::has_lost_election(&self.log) => None,
+                Some(status) => Some(Symptom::Exited { status: status.to_string() }),
+                None => Some(Symptom::panic()),
+            };
             let symptoms = Vec::from_iter(exit.into_iter().chain(self.irreversible_harm()));
             return Err(match symptoms.is_empty() {
                 true => Error::Rig(LostElection.into()).into(),

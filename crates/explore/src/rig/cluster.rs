@@ -66,6 +66,12 @@ pub(crate) struct Cluster {
     _serving: watch::Sender<bool>,
 }
 
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.interceptor.is_over.send_replace(true);
+    }
+}
+
 impl Cluster {
     /// Starts the server of the run with this number. It writes its trace and the kubeconfigs to `directory`.
     pub async fn start(

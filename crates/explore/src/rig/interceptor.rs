@@ -33,6 +33,8 @@ pub(crate) struct Interceptor {
     pub watches: watch::Sender<Watches>,
     /// Whether the request that meets the fault has to wait.
     pub is_paused: watch::Sender<bool>,
+    /// Whether the run has ended.
+    pub is_over: watch::Sender<bool>,
     lost_response: Arc<Faults>,
     internal_error: Arc<Faults>,
     expired_watch: Arc<Faults>,
@@ -96,6 +98,7 @@ impl Interceptor {
             }),
             watches: watch::Sender::new(Watches::Flowing),
             is_paused: watch::Sender::new(false),
+            is_over: watch::Sender::new(false),
             lost_response: rule("lost-response")?,
             internal_error: rule("internal-error")?,
             expired_watch: rule("expired-watch")?,
@@ -243,7 +246,22 @@ impl Interceptor {
 impl Handler for Interceptor {
     type Body = Body;
 
+    /// A request ends with its run. The server gives a large one a thread, for which the run's runtime would wait.
     async fn handle(self: &Arc<Self>, request: Request, user: UserInfo) -> Response {
+        let mut is_over = self.is_over.subscribe();
+        tokio::select! {
+            response = self.serve(request, user) => response,
+            _ = is_over.wait_for(|is_over| *is_over) => {
+                let mut response = Response::new(Body::stream(http_body_util::Empty::new()));
+                *response.status_mut() = http::StatusCode::SERVICE_UNAVAILABLE;
+                response
+            }
+        }
+    }
+}
+
+impl Interceptor {
+    async fn serve(self: &Arc<Self>, request: Request, user: UserInfo) -> Response {
         let query = Query::parse(request.uri().query());
         let info = RequestInfo::new(request.method(), request.uri().path(), &query);
         let is_write = info.is_resource && !request.method().is_safe() && query.get("dryRun").is_none();

@@ -129,6 +129,13 @@ impl History<'_> {
         actions.push(actions[case.sample].clone());
         let run = self.run(&actions)?;
         let (coverage, right_steps) = self.judge_edit(case, &actions, &run)?;
+        if coverage == Coverage::Inconclusive {
+            let edit = &actions[actions.len() - 2];
+            let hint = format!("`{edit}` proves nothing: it fails in a new cluster too, or its result varies");
+            self.search.outcome.lock().hints.insert(hint);
+        } else {
+            self.search.note_missing_references(&run);
+        }
         let steps = (actions.len() - 1..).take(right_steps);
         Ok(Tried { coverage, turnover: steps.map(|step| reference::turnover(&run, step)).collect() })
     }

@@ -1,7 +1,7 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{REFERENCES, Search};
-use crate::evidence::{halted, never_ready, problems};
+use crate::evidence::{halted, has_unready_pods, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
@@ -213,7 +213,11 @@ impl<'a> History<'a> {
         });
         let Differences { wrong, mut tolerated } = inputs::classify(actions, state, differences);
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
-        if !wrong.is_empty() && has_new_problem {
+        // A correct rollout stops at the first Pod of manifests whose Pods do not start in a new cluster either.
+        let is_stalled = has_unready_pods(state)
+            && fresh.states.iter().all(has_unready_pods)
+            && !earlier.last().is_some_and(has_unready_pods);
+        if !wrong.is_empty() && (has_new_problem || is_stalled) {
             return Ok(Comparison::Impossible(Failure::default()));
         }
         let is_unproved = |difference: &Symptom| self.search.is_unproved(difference, state, &fresh.states);
@@ -316,7 +320,7 @@ impl<'a> History<'a> {
     /// Runs some steps, waits for `--patience` after the last, and returns the run if it has the symptom.
     fn repeat(&self, actions: &[Action], symptom: &Symptom) -> Result<Option<Recording>, Error> {
         let is_difference = symptom.object().is_some();
-        if is_difference && !inputs::has_history(actions) {
+        if is_difference && !symptom.is_final() && !inputs::has_history(actions) {
             return Ok(None);
         }
         let mut run = self.search.runner.run_patiently(actions, &self.given.guide_of_prefix(actions))?;
@@ -347,12 +351,16 @@ impl<'a> History<'a> {
     }
 }
 
-/// Returns the steps up to each one whose history a reference has to show.
+/// Returns the steps up to each one whose history a reference has to show: it replaces a manifest, or destroys data.
 fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
     let Sequence { actions, first_new, .. } = &reference.sequence;
     let steps = (*first_new).max(1)..=reference.declarative_steps();
     let steps = steps.filter(|step| !matches!(actions[step - 1].step, Step::Run(_)));
-    steps.map(|step| &actions[..step]).filter(|prefix| inputs::has_history(prefix))
+    let destroys_data = |step| {
+        let runs = reference.runs.read_recursive();
+        reference::losses_in(&runs[0], step).is_some_and(|losses| losses.destroyed().next().is_some())
+    };
+    steps.map(|step| &actions[..step]).filter(move |prefix| inputs::has_history(prefix) || destroys_data(prefix.len()))
 }
 
 /// Returns whether extra objects date from an earlier state in which their owner did not have the problem that it has

@@ -13,6 +13,7 @@ use crate::state::{Checkpoint, Symptom};
 use crate::verdict::missing_work;
 use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 impl Search<'_> {
     /// Returns whether a difference between `actual` and the `expected` states proves nothing, because a resource is
@@ -23,10 +24,14 @@ impl Search<'_> {
             && evidence::may_await_readiness(difference, actual, expected)
     }
 
-    /// Records the doubt about a difference that proves nothing.
+    /// Records the doubt about a difference that proves nothing. The first few are enough to show the cause.
     pub(super) fn note_unproved(&self, difference: &Symptom, circumstance: &str) {
-        let message =
-            format!("the operator may only be waiting for an unready resource, but {difference} {circumstance}");
+        const SHOWN: usize = 5;
+        let detail = match self.unproved.fetch_add(1, Ordering::Relaxed) < SHOWN {
+            true => format!("{difference} {circumstance}"),
+            false => "there are further differences".to_owned(),
+        };
+        let message = format!("the operator may only be waiting for an unready resource, but {detail}");
         self.doubt(Some(Limit::NeverReady), message);
     }
 
@@ -94,7 +99,10 @@ impl Search<'_> {
             }
         }
         if is_declared {
-            self.note_stalled_workloads(&runs[0], !never_ready.is_empty());
+            self.note_missing_references(&runs[0]);
+        }
+        if is_declared && never_ready.is_empty() {
+            self.note_stalled_workloads(&runs[0]);
         }
         for id in never_ready {
             let remedy = obstacle(&runs[0]).unwrap_or_else(|| match self.checks.pending_pods {
@@ -122,22 +130,28 @@ impl Search<'_> {
         }
     }
 
-    /// Records a doubt for each workload of the operator whose Pods never start, or would not start on a real node.
-    fn note_stalled_workloads(&self, run: &Recording, is_reported: bool) {
-        let needs_pods = self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods;
-        let written: BTreeSet<_> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
-        if needs_pods && !is_reported {
-            for id in &evidence::never_started(&run.checkpoints) & &written {
-                let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
-                self.doubt(Some(Limit::NeverReady), format!("{id} never had a ready Pod; {remedy}"));
-            }
+    /// Returns whether a pass needs the Pods of the operator's workloads to start.
+    fn needs_pods(&self) -> bool {
+        self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods
+    }
+
+    /// Records a doubt for each workload of the operator whose Pods do not start, although no resource reports that.
+    fn note_stalled_workloads(&self, run: &Recording) {
+        for id in evidence::stalled(&run.checkpoints).into_iter().filter(|id| self.needs_pods() && run.has_written(id))
+        {
+            let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
+            self.doubt(Some(Limit::NeverReady), format!("{id} is left without a ready Pod; {remedy}"));
         }
+    }
+
+    /// Records a doubt for each workload of the operator whose Pods would not start on a real node.
+    pub(super) fn note_missing_references(&self, run: &Recording) {
         for (workload, needed) in evidence::missing_references(&run.checkpoints) {
-            if !written.contains(workload) || self.runner.rules.ignore.iter().any(|ignore| ignore.selects(&needed)) {
+            if !run.has_written(workload) || self.runner.rules.ignore.iter().any(|ignore| ignore.selects(&needed)) {
                 continue;
             }
-            let message = format!("{workload} needs {needed}, which never exists, so real Pods would not start");
-            if needs_pods && !evidence::is_left_to_others(&needed, &run.checkpoints) {
+            let message = format!("{workload} needs {needed}, which is absent, so real Pods would not start");
+            if self.needs_pods() && !evidence::is_left_to_others(&needed, &run.checkpoints) {
                 self.doubt(Some(Limit::NeverReady), format!("{message}; create it, or pass it with --setup"));
             } else {
                 self.outcome.lock().hints.insert(message);

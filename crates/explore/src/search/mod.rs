@@ -155,6 +155,7 @@ pub fn investigate(
         started,
         extras: Mutex::default(),
         unfinished: AtomicUsize::new(0),
+        unproved: AtomicUsize::new(0),
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
     };
@@ -180,6 +181,8 @@ struct Search<'a> {
     extras: Mutex<Extras>,
     /// The number of perturbations that the deadline has stopped.
     unfinished: AtomicUsize,
+    /// The number of differences that prove nothing, because a resource is unready.
+    unproved: AtomicUsize,
     outcome: Mutex<Outcome>,
     /// The differences after faults that have a hint.
     hinted: Mutex<Vec<Symptom>>,

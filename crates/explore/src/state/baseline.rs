@@ -438,6 +438,32 @@ mod tests {
     }
 
     #[test]
+    fn only_a_new_workload_may_reach_its_template_in_more_updates() {
+        let path = ".spec.template.spec.hostname";
+        let state = |value: &str| {
+            let object =
+                json!({"kind": "Deployment", "metadata": {}, "spec": {"template": {"spec": {"hostname": value}}}});
+            let objects = Rules::default().reduce(object).filter(|_| !value.is_empty()).map(Arc::new);
+            Checkpoint { objects: Vec::from_iter(objects), ..Checkpoint::default() }
+        };
+        for (first, finals, replaced, is_harm) in [
+            ("", ["a", "a"], "partial", false),
+            ("old", ["a", "a"], "partial", true),
+            ("", ["a", "a"], "a", true),
+            ("", ["r1", "r2"], "r3", true),
+        ] {
+            let references = finals.map(|value| [state(first), state(value)]);
+            let mut actual = state("a");
+            let id = actual.objects[0].id.clone();
+            actual.updated.insert((id.clone(), path.to_owned()));
+            actual.replaced.insert((id.clone(), path.to_owned(), replaced.to_owned()));
+            actual.renewed.push((id, Object::TEMPLATE.to_owned()));
+            let symptoms = Baseline::new(&[&references[0], &references[1]], None).rewritten(1..2, &actual);
+            assert_eq!(!symptoms.is_empty(), is_harm, "{first} {finals:?} {replaced}");
+        }
+    }
+
+    #[test]
     fn a_generated_value_must_stay_once_it_is_set() {
         // `~KIND/NAME` is a change of the Pod template.
         let run = |text: &str, random: &str| {

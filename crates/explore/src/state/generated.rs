@@ -46,13 +46,31 @@ impl Generated<'_> {
             let is_deleted = |run: &Vec<View>| {
                 run[previous..steps.end].windows(2).any(|it| it[0].counts.get(id) > it[1].counts.get(id))
             };
-            let is_excess = if path == Object::TEMPLATE { count > usual } else { usual == 0 && !self.is_own(id, path) };
+            let is_excess = match path == Object::TEMPLATE {
+                true => count > usual && !self.completes_first_template(&steps, id, actual),
+                false => usual == 0 && !self.is_own(id, path),
+            };
             let is_explained = changed.iter().any(|it| it.0 == id && is_within(it.1, path));
             if is_excess && !is_explained && !self.runs.iter().any(is_deleted) {
                 changed.insert((id, path));
             }
         }
         changed.into_iter().map(|(id, path)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+    }
+
+    /// Returns whether the updates of a new workload have only led to its expected template. An operator may list other
+    /// objects there as they appear, so the number of such updates depends on timing.
+    fn completes_first_template(&self, steps: &Range<usize>, id: &Id, actual: &View) -> bool {
+        let is_new = self.runs.iter().all(|run| !run[steps.start.saturating_sub(1)].counts.contains_key(id));
+        let updated = actual.updated.iter().filter(|(other, path)| other == id && is_within(path, Object::TEMPLATE));
+        let paths = Vec::from_iter(updated.map(|(_, path)| path));
+        let is_progress = |path: &&String| {
+            let value = actual.get(id, path);
+            let has_returned =
+                value.is_some_and(|it| actual.replaced.contains(&(id.clone(), (*path).clone(), text(it).to_owned())));
+            !has_returned && self.runs.iter().all(|run| run[steps.end - 1].get(id, path) == value)
+        };
+        is_new && !paths.is_empty() && paths.iter().all(is_progress)
     }
 
     /// Finds the random strings that are empty, or still have a placeholder or an old value that every reference replaces.

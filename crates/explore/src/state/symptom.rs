@@ -8,6 +8,9 @@ use std::fmt;
 /// Marks the `step` of a failed assertion as an invariant. The variants of [`Symptom`] are a released interface.
 const INVARIANT: &str = "invariant:";
 
+/// The `status` of an exit that stands for a recovered panic.
+const PANIC: &str = "recovered panic";
+
 /// One difference from the references. The variants are ordered from the most to the least serious.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
@@ -30,6 +33,11 @@ impl Symptom {
     /// Returns the symptom of an invariant that is false after `commit`.
     pub(crate) fn violation(invariant: &str, commit: String) -> Symptom {
         Symptom::StepFailed { step: format!("{INVARIANT}{invariant}"), message: commit }
+    }
+
+    /// Returns the symptom of a panic that the operator's framework has caught.
+    pub(crate) fn panic() -> Symptom {
+        Symptom::Exited { status: PANIC.to_owned() }
     }
 
     /// Returns the symptom of a Pod that was stopped, or of such Pods of a workload.
@@ -141,6 +149,7 @@ impl Symptom {
 impl fmt::Display for Symptom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Symptom::Exited { status } if status == PANIC => write!(f, "The operator panics"),
             Symptom::Exited { status } => write!(f, "The operator exits ({status})"),
             Symptom::Silent {} => write!(f, "The operator sends no request after it starts"),
             Symptom::Deleted { object } => write!(f, "{object} is deleted"),
