@@ -79,7 +79,7 @@ runs:
         if ! git rev-parse --quiet --verify --end-of-options "$CHECK_BASE^{commit}" >/dev/null; then
           depth=()
           if [ "$(git rev-parse --is-shallow-repository)" = true ]; then depth=(--depth=1); fi
-          git fetch --quiet --no-tags "${depth[@]}" -- origin "$CHECK_BASE"
+          git fetch --quiet --no-tags "${depth[@]}" -- origin "${CHECK_BASE#origin/}"
           CHECK_BASE=FETCH_HEAD
         fi
         base=("--base=$CHECK_BASE")
