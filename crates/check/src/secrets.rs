@@ -18,6 +18,8 @@ use std::sync::OnceLock;
 pub(crate) const MASK: &str = "(masked)";
 /// A shorter value of a Secret is masked only as a whole word, because it is a part of many unrelated ones.
 const MIN_VALUE_LENGTH: usize = 6;
+/// A shorter word after `Bearer` is taken for prose.
+const MIN_TOKEN_LENGTH: usize = 8;
 /// The longest key that a Secret can have.
 const MAX_KEY_LENGTH: usize = 253;
 /// Shorter words are left in a quotation.
@@ -91,12 +93,12 @@ impl Secrets {
         values
             .retain(|value| value.len() >= MIN_WORD_LENGTH && !is_placeholder(value) && value.parse::<bool>().is_err());
         let short = values.extract_if(|value| value.len() < MIN_VALUE_LENGTH);
-        let words = short.flat_map(|word| [STANDARD.encode(&word), escape(&word), word]).collect();
+        let words = short.flat_map(|word| escapes(&word).into_iter().chain([STANDARD.encode(&word), word])).collect();
         let expressions = values.iter().flat_map(|value| value.split("${").skip(1));
         let names = expressions.filter_map(|rest| rest.split(|c| is_separator(c) && c != '_').next());
         let variables = names.filter(|name| name.len() >= MIN_WORD_LENGTH).map(str::to_owned).collect();
         let encoded = Vec::from_iter(values.iter().flat_map(|value| encodings(value)));
-        let escaped = Vec::from_iter(values.iter().map(|value| escape(value)));
+        let escaped = Vec::from_iter(values.iter().flat_map(|value| escapes(value)));
         values.extend(encoded.into_iter().chain(escaped));
         let mut steps = HashSet::new();
         if !values.is_empty() {
@@ -170,7 +172,7 @@ impl Secrets {
     /// Returns whether a text contains a Secret, or overlaps one of the values.
     pub fn are_revealed_by(&self, text: &str) -> bool {
         declares_secret(text)
-            || url_credentials(text).next().is_some()
+            || inline_credentials(text).next().is_some()
             || runs(text).any(|run| self.has_run(run))
             || self.words_in(text).next().is_some()
     }
@@ -212,7 +214,7 @@ impl Secrets {
         for (start, value) in self.values.iter().flat_map(|value| text.match_indices(value.as_str())) {
             is_secret[start..start + value.len()].fill(true);
         }
-        url_credentials(text).for_each(|range| is_secret[range].fill(true));
+        inline_credentials(text).for_each(|range| is_secret[range].fill(true));
         for (start, word) in self.words_in(text) {
             // The server does not quote a number.
             if is_quoted[start] || word.contains(|character: char| character.is_ascii_digit()) {
@@ -265,6 +267,34 @@ pub(crate) fn may_receive(field: &str) -> bool {
     !is_setting || keys.any(|key| key.starts_with("values"))
 }
 
+/// Returns the positions of the credentials that the form of a text reveals.
+fn inline_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
+    url_credentials(text).chain(connection_passwords(text)).chain(bearer_tokens(text))
+}
+
+/// Returns the positions of the passwords in connection strings without a scheme, such as `user:password@tcp(db)/shop`.
+/// The address needs a protocol, a port or a database, which an email address and the digest of an image lack.
+fn connection_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let is_boundary = |character: char| character.is_whitespace() || character == '"';
+    text.match_indices('@').filter_map(move |(at, _)| {
+        let credentials = text[..at].rsplit(is_boundary).next().filter(|word| !word.contains("://"))?;
+        let (_, password) = credentials.split_once(':')?;
+        let after_host = text[at + 1..].trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-._".contains(c));
+        let port = after_host.strip_prefix(':').and_then(|rest| rest.split(is_separator).next());
+        let is_address = after_host.starts_with(['(', '/']) || port.is_some_and(|port| port.parse::<u16>().is_ok());
+        is_address.then_some(at - password.len()..at)
+    })
+}
+
+/// Returns the positions of the tokens that follow `Bearer`, as in an Authorization header.
+fn bearer_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices("Bearer ").chain(text.match_indices("bearer ")).filter_map(|(at, scheme)| {
+        let start = at + scheme.len();
+        let token = text[start..].split(|c: char| !c.is_ascii_alphanumeric() && !"-._~+/=".contains(c)).next()?;
+        (token.len() >= MIN_TOKEN_LENGTH).then_some(start..start + token.len())
+    })
+}
+
 /// Returns the positions of the user information in the URLs of a text. A user name can be a token, except for SSH.
 fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices("://").filter_map(|(at, separator)| {
@@ -315,6 +345,16 @@ pub(crate) fn quoted_bytes(message: &str, mark: u8) -> Vec<bool> {
         is_open && !is_mark
     };
     message.bytes().map(is_quoted).collect()
+}
+
+/// Returns a value as the server quotes it, as Go writes it in JSON, and as it appears in a URL.
+fn escapes(value: &str) -> [String; 4] {
+    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    let in_url: String = value.bytes().map(encode).collect();
+    [escape(value), field::escape_html(&escape(value)), in_url.replace("%20", "+"), in_url]
 }
 
 /// Returns a text as the server quotes it.
@@ -390,6 +430,7 @@ fn quoted_words<'a>(error: &str, input: &'a str) -> HashSet<&'a str> {
 
 /// Masks the secret words that follow the first quotation mark or bracket of an error.
 pub(crate) fn mask_quotations(error: &str, is_secret: impl Fn(&str) -> bool) -> String {
+    let error = mask_byte_lists(error);
     let (start, rest) = error.split_at(error.find(['\'', '"', '`', '[', '{']).unwrap_or(error.len()));
     let mut masked = start.to_owned();
     for part in rest.split_inclusive(is_separator) {
@@ -398,6 +439,16 @@ pub(crate) fn mask_quotations(error: &str, is_secret: impl Fn(&str) -> bool) -> 
         masked += &part[word.len()..];
     }
     masked
+}
+
+/// Masks each list such as `[66 61 99]`, which is how Go prints the bytes of an input.
+fn mask_byte_lists(error: &str) -> String {
+    let is_bytes = |list: &str| list.contains(' ') && list.split(' ').all(|number| number.parse::<u8>().is_ok());
+    let mask = |part: &str| match part.strip_suffix(']').and_then(|part| part.rsplit_once('[')) {
+        Some((before, list)) if is_bytes(list) => format!("{before}[{MASK}]"),
+        _ => part.to_owned(),
+    };
+    error.split_inclusive(']').map(mask).collect()
 }
 
 fn overlaps(secret: &str, text: &str) -> bool {

@@ -256,3 +256,48 @@ fn a_token_in_place_of_the_user_of_a_url_is_masked() {
         expect(&report, "barracuda", !is_masked);
     }
 }
+
+#[test]
+fn connection_strings_and_bearer_tokens_are_masked() {
+    for (form, is_masked) in [
+        ("root:VALUE@tcp(db:3306)/shop", true),
+        ("root:VALUE@db:5432", true),
+        ("root:VALUE@db/shop", true),
+        ("Bearer VALUE", true),
+        ("web:VALUE@sha256:12ab", false),
+        ("mailto:VALUE@example.com", false),
+    ] {
+        let [old, new] = ["swordfish", "barracuda"]
+            .map(|value| format!("{CONFIG_MAP}data: {{a: '{}'}}", form.replace("VALUE", value)));
+        let report = review(&[("map.yaml", &old)], &[("map.yaml", &new)]);
+        expect(&report, "swordfish", !is_masked);
+        expect(&report, "barracuda", !is_masked);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_escaped_value_of_a_secret_is_masked() {
+    let release = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: vars}}]");
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: vars, namespace: shop},
+        stringData: {values.yaml: 'v: k3y&a b<c&d'}}";
+    for function in ["urlquery", "toJson"] {
+        let copy = format!("{CONFIG_MAP}data: {{a: 'x {{{{ {function} .Values.v }}}}'}}");
+        let old = format!("{CONFIG_MAP}data: {{a: x}}");
+        let report =
+            review(&[CHART, ("shop.yaml", &release), ("s.yaml", secret), (TEMPLATE, &old)], &[(TEMPLATE, &copy)]);
+        expect(&report, "data.a", true);
+        expect(&report, "k3y", false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_bytes_of_an_invalid_env_file_are_masked() {
+    let files = [("kustomization.yaml", "secretGenerator: [{name: s, envs: [s.env]}]"), ("s.env", "A=b")];
+    let [old, new] = [repository(&files), repository(&files)];
+    std::fs::write(new.path().join("s.env"), b"A=\xe9top").unwrap();
+    let report = compare(old.path(), new.path());
+    expect(&report, "invalid utf8", true);
+    expect(&report, "116 111 112", false);
+}
