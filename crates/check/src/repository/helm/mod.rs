@@ -5,6 +5,7 @@ mod capabilities;
 mod failure;
 mod flow;
 mod locate;
+mod lock;
 mod lookup;
 mod record;
 mod remote;
@@ -237,6 +238,12 @@ impl Release {
     fn is_recorded(&self) -> bool {
         let tool = self.owner.as_ref().and_then(|owner| super::tool_of(&owner.manifest));
         self.upgrade_flags.is_some() || tool == Some(Tool::Helm)
+    }
+
+    /// Returns Flux or Argo CD, if one of them builds the dependencies of its local chart.
+    fn builder(&self) -> Option<Tool> {
+        let manifest = &self.owner.as_ref()?.manifest;
+        if super::flux::is_flux(manifest) { Some(Tool::Flux) } else { super::tool_of(manifest)?.of_cluster() }
     }
 
     /// Returns whether a value is wholly unknown, so that even its type is.

@@ -7,7 +7,7 @@ use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files, qualified_name, type_of};
 use crate::inventory::phase::Phase;
-use crate::inventory::{Opaque, Packaging};
+use crate::inventory::{Opaque, Packaging, Tool};
 use crate::repository::process::RunError;
 use crate::repository::{Build, Context, kustomize, paths};
 use crate::review::loss::is_data;
@@ -177,6 +177,8 @@ struct Rendering<'a> {
     revision: Option<u32>,
     /// The dependencies that were left out.
     missing: Vec<String>,
+    /// The reasons why the deployer cannot build the dependencies.
+    faults: Vec<String>,
     /// In a review, the APIs for which the chart tests, and that the repository neither defines nor uses.
     unknown_apis: Vec<String>,
     /// The facts about the cluster on which the failure of Helm may depend.
@@ -196,6 +198,7 @@ impl<'a> Rendering<'a> {
             reads_revision: false,
             revision: None,
             missing: Vec::new(),
+            faults: Vec::new(),
             unknown_apis: Vec::new(),
             facts: BTreeSet::new(),
             build: Build::default(),
@@ -210,6 +213,10 @@ impl<'a> Rendering<'a> {
             return None;
         };
         let output = self.template(&helm, &chart).map_err(|error| error.edit(failure::mask_secret));
+        if !self.faults.is_empty() {
+            self.report(Severity::Error, &format!("failed to build the dependencies: {}", self.faults.join("; ")));
+            return None;
+        }
         let release = self.release;
         let masked = |cause: &str| failure::mask_values(release, cause);
         if !self.missing.is_empty() {
@@ -238,9 +245,12 @@ impl<'a> Rendering<'a> {
     /// Returns the chart's directory or archive.
     fn chart(&mut self) -> Option<PathBuf> {
         match &self.release.chart {
-            Location::Local(path) if is_library(path) => {
-                self.report(Severity::Note, "skipped: a library chart renders no objects");
-            }
+            Location::Local(path) if is_library(path) => match self.release.builder() {
+                Some(Tool::Argo) => self.report(Severity::Error, "helm failed: library charts are not installable"),
+                // Only Helm's command line rejects it, and Flux does not use that.
+                Some(_) => self.report(Severity::Warning, "a library chart renders no objects"),
+                None => self.report(Severity::Note, "skipped: a library chart renders no objects"),
+            },
             Location::Local(path) => return Some(path.clone()),
             Location::Remote(chart) => match self.context.archive(chart, &mut self.build) {
                 Some(archive) => return Some(archive),
@@ -314,12 +324,15 @@ impl<'a> Rendering<'a> {
             return std::os::unix::fs::symlink(chart, root.join("chart.tgz")).map(|()| root.join("chart.tgz"));
         }
         let (staged, defaults) = (root.join("chart"), chart.join("values.yaml"));
-        let ignore = self.release.ignore.as_ref();
-        Stager { context: self.context, ignore, build: &mut self.build, missing: &mut self.missing }.stage(
-            chart,
-            &staged,
-            &[],
-        )?;
+        let mut stager = Stager {
+            context: self.context,
+            ignore: self.release.ignore.as_ref(),
+            builder: self.release.builder(),
+            faults: &mut self.faults,
+            build: &mut self.build,
+            missing: &mut self.missing,
+        };
+        stager.stage(chart, &staged, &[])?;
         if let Some(metadata) = self.release.packaging.as_ref().and_then(Packaging::build_metadata) {
             stage::set_build_metadata(&staged.join("Chart.yaml"), metadata)?;
         }

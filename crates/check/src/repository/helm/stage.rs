@@ -1,11 +1,12 @@
 //! Links a local chart and its dependencies into a temporary directory.
 
-use super::RemoteChart;
+use super::{RemoteChart, lock};
 use crate::coverage::Gap;
 use crate::input::files;
-use crate::repository::fields::{list, scalar, text};
+use crate::inventory::Tool;
+use crate::repository::fields::{given, list, scalar, text};
 use crate::repository::flux::Ignore;
-use crate::repository::{Build, Context, paths};
+use crate::repository::{Build, Context, paths, work_tree};
 use crate::{Finding, Severity};
 use object::{Value, yaml};
 use std::io;
@@ -49,6 +50,10 @@ pub(super) fn set_build_metadata(file: &Path, metadata: &str) -> io::Result<()> 
 pub(super) struct Stager<'a> {
     pub context: &'a Context<'a>,
     pub ignore: Option<&'a Ignore>,
+    /// Flux or Argo CD, if it builds the dependencies of the outermost chart.
+    pub builder: Option<Tool>,
+    /// Receives the reasons why the builder fails.
+    pub faults: &'a mut Vec<String>,
     /// Receives the charts that are used.
     pub build: &'a mut Build,
     /// The dependencies that are not available. The copy of `Chart.yaml` omits them.
@@ -61,6 +66,7 @@ impl Stager<'_> {
         if parents.contains(&chart) {
             return Err(io::Error::other("the chart depends on itself"));
         }
+        let builder = self.builder.filter(|_| parents.is_empty());
         let (subcharts, parents) = (staged.join("charts"), [parents, &[chart]].concat());
         std::fs::create_dir_all(&subcharts)?;
         for path in children(chart)? {
@@ -71,23 +77,38 @@ impl Stager<'_> {
         let mut present = if chart.join("charts").is_dir() { children(&chart.join("charts"))? } else { Vec::new() };
         present.retain(|path| {
             let file = if path.is_dir() { path.join("Chart.yaml") } else { path.clone() };
-            !is_lfs_pointer(path) && !self.ignore.is_some_and(|ignore| ignore.excludes(&file))
+            !self.ignore.is_some_and(|ignore| ignore.excludes(&file))
         });
+        let is_committed = |path: &&PathBuf| builder.is_some() && !self.context.work_trees.ignores(path);
+        let committed = Vec::from_iter(present.iter().filter(is_committed).cloned());
+        present.retain(|path| !is_lfs_pointer(path));
         for path in &present {
             self.link(path, &subcharts)?;
         }
         let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
         let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
+        let lock = lock::committed(self.context, chart);
+        let is_built = |dependency: &Value| builder.is_some_and(|tool| builds(tool, dependency, listed, &committed));
+        if builder == Some(Tool::Argo) && listed.iter().any(is_built) && lock::is_out_of_sync(&lock, &metadata) {
+            self.faults.push("Chart.lock is out of sync with Chart.yaml; run `helm dependency update`".to_owned());
+        }
         let mut kept = Vec::new();
         for dependency in listed {
             let name = text(dependency, &["name"]);
             let copies: Vec<_> = present.iter().filter(|path| provides(path, name)).collect();
-            // The deployer builds a local dependency from its directory, unless Git has an archive of it.
             let is_local = text(dependency, &["repository"]).starts_with("file://");
-            let is_stale =
-                |path: &&PathBuf| is_outdated(path, dependency) || is_local && self.context.work_trees.ignores(path);
+            let is_built = is_built(dependency);
+            // Flux takes the locked version, even if `Chart.yaml` no longer allows it.
+            let version = locked_version(&lock, dependency, builder == Some(Tool::Flux));
+            if is_built {
+                self.faults.extend(self.local_fault(chart, dependency, version));
+            }
+            let is_stale = |path: &&PathBuf| match committed.contains(path) {
+                true => is_built && (is_local && path.is_file() || is_outdated(path, dependency)),
+                false => is_outdated(path, dependency) || is_local && self.context.work_trees.ignores(path),
+            };
             if let Some(copy) = copies.first().filter(|_| copies.iter().all(is_stale)) {
-                if self.add(chart, dependency, &subcharts, &parents)? {
+                if self.add(chart, dependency, version, &subcharts, &parents)? {
                     let links = copies.iter().map(|path| subcharts.join(files::name(path)));
                     links.filter(|link| link.exists()).try_for_each(std::fs::remove_file)?;
                 } else {
@@ -98,7 +119,7 @@ impl Stager<'_> {
                     );
                 }
             }
-            if !copies.is_empty() || self.add(chart, dependency, &subcharts, &parents)? {
+            if !copies.is_empty() || self.add(chart, dependency, version, &subcharts, &parents)? {
                 kept.push(dependency.clone());
             } else {
                 self.missing.push(name.to_owned());
@@ -129,8 +150,35 @@ impl Stager<'_> {
         }
     }
 
+    /// Returns why a dependency cannot be built from its `file://` directory.
+    fn local_fault(&self, chart: &Path, dependency: &Value, locked: Option<&str>) -> Option<String> {
+        let repository = text(dependency, &["repository"]);
+        let directory = paths::clean(&chart.join(repository.strip_prefix("file://")?));
+        if !directory.join("Chart.yaml").is_file() {
+            // The checkout may lack a submodule, and an absolute path may exist where the builder runs.
+            let top = self.context.names.top(&chart.join("Chart.yaml").display().to_string())?;
+            let is_in_submodule = work_tree::submodules(&top).iter().any(|it| directory.starts_with(it));
+            return (directory.starts_with(&top) && !is_in_submodule).then(|| format!("{repository} has no chart"));
+        }
+        let metadata = read(&directory.join("Chart.yaml"));
+        let version = given(&metadata, &["version"])?;
+        let (range, file) = match locked {
+            Some(locked) => (locked, "Chart.lock"),
+            None => (given(dependency, &["version"])?, "Chart.yaml"),
+        };
+        let is_allowed = template::internal::highest_in_range(&[version], range).is_some();
+        (!is_allowed).then(|| format!("{repository} has version {version}, but {file} requires {range}"))
+    }
+
     /// Adds a dependency from its directory or from the cache, and returns whether it is available.
-    fn add(&mut self, chart: &Path, dependency: &Value, subcharts: &Path, parents: &[&Path]) -> io::Result<bool> {
+    fn add(
+        &mut self,
+        chart: &Path,
+        dependency: &Value,
+        locked: Option<&str>,
+        subcharts: &Path,
+        parents: &[&Path],
+    ) -> io::Result<bool> {
         let (name, repository) = (text(dependency, &["name"]), text(dependency, &["repository"]));
         if let Some(path) = repository.strip_prefix("file://") {
             let local = paths::canonical(chart.join(path));
@@ -146,16 +194,28 @@ impl Stager<'_> {
             return Ok(is_available);
         }
         let mut remote = RemoteChart::new(repository, name, &scalar(dependency, &["version"]));
-        let lock = read(&chart.join("Chart.lock"));
-        let locked = list(&lock, &["dependencies"]).iter().filter(|it| text(it, &["name"]) == name);
-        let locked: Vec<_> = locked.map(|it| text(it, &["version"])).collect();
-        if let Some(version) = template::internal::highest_in_range(&locked, &scalar(dependency, &["version"])) {
+        if let Some(version) = locked {
             version.clone_into(&mut remote.version);
         }
         let Some(archive) = self.context.archive(&remote, self.build) else { return Ok(false) };
         let link = subcharts.join(files::name(&archive));
         if link.exists() { Ok(true) } else { symlink(archive, link).map(|()| true) }
     }
+}
+
+/// Returns whether a deployer builds one of the `listed` dependencies, given the `committed` entries of `charts/`. It
+/// ignores their versions. Flux builds the missing ones, and Argo CD builds all of them if any is missing.
+fn builds(tool: Tool, dependency: &Value, listed: &[Value], committed: &[PathBuf]) -> bool {
+    let is_missing = |wanted: &Value| !committed.iter().any(|path| provides(path, text(wanted, &["name"])));
+    if tool == Tool::Flux { is_missing(dependency) } else { listed.iter().any(is_missing) }
+}
+
+/// Returns the version of a dependency in a lock. Unless the lock `prevails`, it must be in the dependency's range.
+fn locked_version<'l>(lock: &'l Value, dependency: &Value, prevails: bool) -> Option<&'l str> {
+    let entries = list(lock, &["dependencies"]).iter().filter(|entry| entry.get("name") == dependency.get("name"));
+    let versions = Vec::from_iter(entries.filter_map(|entry| given(entry, &["version"])));
+    let in_range = template::internal::highest_in_range(&versions, &scalar(dependency, &["version"]));
+    in_range.or(versions.first().copied().filter(|_| prevails))
 }
 
 /// Returns whether a file only stands for content that Git LFS has not fetched.

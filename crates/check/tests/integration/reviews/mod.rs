@@ -5,6 +5,7 @@ mod builds;
 mod clusters;
 mod coverage;
 mod deletions;
+mod dependencies;
 mod derivations;
 mod generators;
 mod handovers;
