@@ -121,8 +121,11 @@ impl<'a> Deployments<'a> {
             for ((node, source), build) in sources.iter().zip(&mut builds) {
                 self.substitute(*node, source, build);
             }
-            let declared = parallel::map(&builds, |build| {
-                let deployers = build.manifests.iter().filter_map(|manifest| Some((manifest, tool_of(manifest)?)));
+            let synced = parallel::map(&builds, |build| flux::sync_objects(self.context, &build.manifests));
+            self.declared.add(synced.iter().flatten());
+            let declared = parallel::map(&Vec::from_iter(builds.iter().zip(&synced)), |(build, synced)| {
+                let deployers =
+                    build.manifests.iter().chain(*synced).filter_map(|manifest| Some((manifest, tool_of(manifest)?)));
                 let immediate = deployers.filter(|(_, tool)| *tool != Tool::Helm);
                 immediate.map(|(manifest, tool)| (manifest.clone(), self.read(manifest, tool))).collect::<Vec<_>>()
             });

@@ -142,6 +142,11 @@ struct Built {
 }
 
 impl Context<'_> {
+    /// Returns whether to follow the deployments that release 0.4.0 leaves out.
+    fn follows_all(&self) -> bool {
+        self.sources.reviews || self.sources.semantics >= runtime::internal::Semantics::V0_5
+    }
+
     /// Returns whether a canonical path is left out, by the user or by Git.
     fn excludes(&self, path: &Path) -> bool {
         let patterns = &self.sources.exclude;
@@ -382,7 +387,7 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     other_tools::report_jsonnet(&selection.jsonnet, &mut build);
     other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);
     let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
-    let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some();
+    let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some() || flux::syncs(context, it);
     if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
         return Built { build, ..Built::default() };
     }
@@ -400,7 +405,7 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
         return Built { build, ..Built::default() };
     }
     let name = |path: &PathBuf| path.display().to_string();
-    let deployer = || written.iter().find(|it| tool_of(it).is_some_and(|tool| tool.of_cluster().is_some()));
+    let deployer = || written.iter().find(|it| roots::cluster_tool(context, it).is_some());
     let first = selection.kustomizations.first().map(name).or_else(|| Some(deployer()?.file().to_owned()));
     context.first_kustomization = first.or_else(|| selection.charts.first().map(name)).unwrap_or_default();
     context.custom_types = helm::custom_types(&written);

@@ -8,6 +8,7 @@ use super::paths::canonical;
 use super::sources::{Overlay, Source, Written, tool_of};
 use super::{Build, Built, Context, clusters, flux, standalone};
 use crate::finding::Severity;
+use crate::input::Manifest;
 use crate::input::files::Selection;
 use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::parallel;
@@ -108,10 +109,11 @@ impl<'a> Search<'a> {
     ) -> (Vec<Candidate<'a>>, Vec<PathBuf>) {
         let context = self.context;
         let declaring: Vec<(&PathBuf, Tool)> =
-            self.files.iter().filter_map(|file| Some((&file.path, declared_tool(file)?))).collect();
+            self.files.iter().filter_map(|file| Some((&file.path, declared_tool(context, file)?))).collect();
         let mut candidates = Vec::new();
-        for file in loose.iter().filter(|file| file.manifests().iter().any(|it| tool_of(it).is_some())) {
-            candidates.push(self.file_candidate(file, declared_tool(file)));
+        let deploys = |manifest: &Manifest| tool_of(manifest).is_some() || flux::syncs(context, manifest);
+        for file in loose.iter().filter(|file| file.manifests().iter().any(deploys)) {
+            candidates.push(self.file_candidate(file, declared_tool(context, file)));
         }
         for overlay in overlays {
             let Some(file) = super::plan::kustomization_file(&overlay.directory).map(canonical) else { continue };
@@ -163,15 +165,20 @@ impl<'a> Search<'a> {
 
     /// Follows the candidates that no other one includes or deploys, and then those that still have not been read.
     fn follow(&mut self, candidates: Vec<Candidate<'a>>) {
-        let declaring: HashMap<&PathBuf, &Written> =
-            self.files.iter().filter(|it| declared_tool(it).is_some()).map(|it| (&it.path, it)).collect();
+        let files = self.files.iter().filter(|file| declared_tool(self.context, file).is_some());
+        let declaring: HashMap<&PathBuf, _> = files
+            .map(|file| (&file.path, (file.manifests(), flux::sync_objects(self.context, file.manifests()))))
+            .collect();
+        let objects_in =
+            |path: &PathBuf| declaring.get(path).into_iter().flat_map(|(written, synced)| written.iter().chain(synced));
         let reach = parallel::map(&candidates, |candidate| {
             let included: HashSet<PathBuf> = candidate.source.inputs().into_iter().collect();
-            let manifests = included.iter().filter_map(|path| declaring.get(path)).flat_map(|file| file.manifests());
+            let manifests = included.iter().flat_map(objects_in);
             let deployers = manifests.filter_map(|it| Some((it, tool_of(it).filter(|tool| *tool != Tool::Helm)?)));
             let deployed =
                 deployers.flat_map(|(manifest, tool)| self.deployments.read(manifest, tool).inputs()).collect();
-            Reach { included, deployed }
+            let has_instance = included.iter().flat_map(objects_in).any(|it| flux::syncs(self.context, it));
+            Reach { included, deployed, has_instance }
         });
         let mut pending: Vec<_> = candidates.into_iter().zip(reach).collect();
         loop {
@@ -182,8 +189,8 @@ impl<'a> Search<'a> {
             }
             for (mut candidate, reach) in take_outermost(&mut pending) {
                 candidate.root.is_parent = reach.deployed.iter().any(|path| declaring.contains_key(path));
-                let files = reach.included.union(&reach.deployed).filter_map(|path| declaring.get(path));
-                candidate.root.is_bootstrap = files.flat_map(|file| file.manifests()).any(flux::is_bootstrap);
+                let files = reach.included.union(&reach.deployed);
+                candidate.root.is_bootstrap = files.flat_map(objects_in).any(flux::is_bootstrap);
                 candidate.root.deployed = reach.deployed;
                 self.start(candidate);
             }
@@ -270,6 +277,8 @@ impl<'a> Search<'a> {
 struct Reach {
     included: HashSet<PathBuf>,
     deployed: HashSet<PathBuf>,
+    /// Whether it includes a FluxInstance that syncs a directory.
+    has_instance: bool,
 }
 
 /// Removes and returns the candidates that no other one includes or deploys. Of two that reach each other, the including
@@ -293,16 +302,21 @@ fn take_outermost<'a>(pending: &mut Vec<(Candidate<'a>, Reach)>) -> Vec<(Candida
         })
     };
     let mut outermost: Vec<bool> = (0..pending.len()).map(is_outermost).collect();
-    // In a cycle, any member will do. The build reports a cycle of kustomizations.
-    outermost[0] |= !outermost.contains(&true);
+    // A cycle starts at its FluxInstance, or else at any member. The build reports a cycle of kustomizations.
+    let start = pending.iter().position(|(_, reach)| reach.has_instance).unwrap_or(0);
+    outermost[start] |= !outermost.contains(&true);
     let mut flags = outermost.into_iter();
     pending.extract_if(.., |_| flags.next() == Some(true)).collect()
 }
 
 /// Returns Flux or Argo CD if a file has one of its deployers, other than a HelmRelease.
-fn declared_tool(file: &Written) -> Option<Tool> {
-    let mut tools = file.manifests().iter().filter_map(tool_of).filter(|_| !file.file.is_fragment);
-    tools.find_map(Tool::of_cluster)
+fn declared_tool(context: &Context<'_>, file: &Written) -> Option<Tool> {
+    file.manifests().iter().filter(|_| !file.file.is_fragment).find_map(|manifest| cluster_tool(context, manifest))
+}
+
+/// Like [`declared_tool`], for one object.
+pub(super) fn cluster_tool(context: &Context<'_>, manifest: &Manifest) -> Option<Tool> {
+    tool_of(manifest).and_then(Tool::of_cluster).or(flux::syncs(context, manifest).then_some(Tool::Flux))
 }
 
 /// Returns the files that no kustomization includes, but that name an object of the closest one above them.

@@ -52,6 +52,8 @@ impl<'a> Written<'a> {
 pub(super) enum Source<'a> {
     /// Plain files, and the namespace of their objects that have none.
     Files(Vec<&'a Written<'a>>, String),
+    /// Like `Files`, for those outside the checked paths.
+    Unselected(Vec<(File, Result<Vec<Manifest>, Finding>)>, String),
     Overlay(Box<Overlay>),
     Release(Box<Release>),
 }
@@ -106,6 +108,7 @@ impl Source<'_> {
     pub fn inputs(&self) -> Vec<PathBuf> {
         match self {
             Source::Files(files, _) => files.iter().map(|file| file.path.clone()).collect(),
+            Source::Unselected(files, _) => files.iter().map(|(file, _)| file.canonical()).collect(),
             Source::Overlay(overlay) => overlay.plan.inputs.iter().cloned().collect(),
             Source::Release(release) => release.directory().map(|chart| chart.join("Chart.yaml")).into_iter().collect(),
         }
@@ -116,6 +119,10 @@ impl Source<'_> {
         let (mut build, namespace) = match self {
             Source::Release(release) => (helm::render_for_each_version(context, release), ""),
             Source::Files(files, namespace) => (read(context, files), namespace.as_str()),
+            Source::Unselected(files, namespace) => {
+                let written = Vec::from_iter(files.iter().map(|(file, content)| Written::new(file, content)));
+                (read(context, &Vec::from_iter(&written)), namespace.as_str())
+            }
             Source::Overlay(overlay) => (overlay.build(context), overlay.namespace.as_str()),
         };
         if context.sources.reviews {
@@ -308,7 +315,7 @@ impl<'a> Declared<'a> {
         application: &argo::Application,
     ) {
         let namespace =
-            given(&application.value, &["spec", "destination", "namespace"]).filter(|it| !it.contains("{{"));
+            given(&application.value, &["spec", "destination", "namespace"]).filter(|it| application.is_final(it));
         let namespace = namespace.unwrap_or_default();
         let targets = argo::targets(context, manifest, application, &mut self.build);
         self.deployer.doubt = self.deployer.doubt.max(application.doubt).max(self.build.doubt);
@@ -328,9 +335,15 @@ impl<'a> Declared<'a> {
                     }
                     let applied: Vec<_> =
                         files.iter().filter(|file| source.applies(file.link.as_ref().unwrap_or(&file.path))).collect();
-                    let validated = applied.iter().filter(|file| !file.is_set_aside()).map(|file| file.path.as_path());
+                    let unselected = source.read_unselected(context);
+                    let others = Vec::from_iter(unselected.iter().map(|(file, content)| Written::new(file, content)));
+                    let all = applied.iter().copied().chain(&others);
+                    let validated = all.filter(|file| !file.is_set_aside()).map(|file| file.path.as_path());
                     source.report_other_files(context, &validated.collect(), &mut self.build);
                     self.sources.push(Source::Files(applied, namespace.to_owned()));
+                    if !unselected.is_empty() {
+                        self.sources.push(Source::Unselected(unselected, namespace.to_owned()));
+                    }
                 }
                 Target::Directory(source) if context.omits(&source.path, &mut self.build) => {}
                 Target::Directory(source) => {

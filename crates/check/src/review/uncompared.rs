@@ -402,7 +402,8 @@ fn of_files<'a>(
             name: deployer.name.clone(),
             site,
             kind: *kind,
-            may_delete: successors.may_delete(&deployer.name),
+            // The objects of a failed build can be deployers that prune.
+            may_delete: successors.may_delete(&deployer.name) || deployer.extent == Extent::Failed,
         };
         // A build that has succeeded has named all of its files.
         let built = [Opaque::Upgrade, Opaque::Apis, Opaque::Variables, Opaque::Lookup, Opaque::Excluded];

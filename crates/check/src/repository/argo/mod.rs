@@ -49,6 +49,8 @@ pub(super) struct Application {
     pub value: Value,
     /// Whether some parameters of its ApplicationSet are unknown.
     pub is_open: bool,
+    /// Whether an ApplicationSet has generated it from exactly known parameters.
+    pub is_exact: bool,
     /// Why the ApplicationSet may not generate it in this form.
     pub doubt: Option<Doubt>,
     /// Whether some clusters may get other parameters than these.
@@ -136,11 +138,17 @@ impl Application {
         Application {
             value: manifest.value.clone(),
             is_open: false,
+            is_exact: false,
             doubt: None,
             is_approximate: false,
             unknown_patch: None,
             cluster_selectors: Vec::new(),
         }
+    }
+
+    /// Returns whether Argo CD uses a text as it is. It leaves a `{{parameter}}` that no generator provides.
+    pub fn is_final(&self, text: &str) -> bool {
+        self.is_exact || !text.contains("{{")
     }
 
     /// Returns each source with its field in the spec.
@@ -280,7 +288,9 @@ impl Source<'_> {
         if path.join("Chart.yaml").is_file() && !has_kustomization && !has_directory_type(self.value) {
             return self.release(Location::Local(path), root, build);
         }
-        if !self.context.names.is_checked(&path) {
+        let names = &self.context.names;
+        let is_followed = self.context.follows_all() && !names.is_named_file(self.owner.manifest.file());
+        if !is_followed && !names.is_checked(&path) {
             self.skip(
                 Gap::OutsidePaths,
                 "path",

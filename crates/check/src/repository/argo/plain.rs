@@ -1,9 +1,10 @@
-//! The files of a plain directory that are not manifests. Argo CD reads them like any other.
+//! The files of a plain directory that are outside the checked paths, or not manifests. Argo CD reads them like any other.
 
 use super::Directory;
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
-use crate::input::{file, foreign, type_of};
+use crate::input::files::{self, File};
+use crate::input::{Manifest, file, foreign, type_of};
 use crate::inventory::Opaque;
 use crate::repository::fields::{is_true, text};
 use crate::repository::{Build, Context, paths};
@@ -12,6 +13,24 @@ use std::collections::HashSet;
 use std::path::Path;
 
 impl Directory {
+    /// Reads the files that Argo CD applies, and that the user's paths do not include.
+    pub fn read_unselected(&self, context: &Context<'_>) -> Vec<(File, Result<Vec<Manifest>, Finding>)> {
+        if context.names.is_checked(&self.path) {
+            return Vec::new();
+        }
+        let directory = Path::new(&context.names.of(&self.path)).to_owned();
+        let is_applied = |file: &File| {
+            let path = self.path.join(file.path.strip_prefix(&directory).unwrap_or(&file.path));
+            self.applies(&path) && !context.names.is_checked(&path) && !context.excludes(&path)
+        };
+        let found = files::select(std::slice::from_ref(&directory), &context.sources.exclude).files;
+        let read = |file: File| {
+            let content = file::manifests(&file);
+            (file, content)
+        };
+        found.into_iter().filter(is_applied).map(read).collect()
+    }
+
     /// Reports the files that Argo CD applies or fails to parse, except those that are `validated` as manifests.
     pub fn report_other_files(&self, context: &Context<'_>, validated: &HashSet<&Path>, build: &mut Build) {
         let recurses = is_true(&self.source, &["directory", "recurse"]);

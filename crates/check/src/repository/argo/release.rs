@@ -15,7 +15,7 @@ impl Source<'_> {
     pub(super) fn release(&self, chart: Location, root: &Path, build: &mut Build) -> Option<Target> {
         let (application, options) = (&self.application.value, self.value.get("helm").unwrap_or(&Value::Null));
         build.releases.entry(self.owner.identity()).or_default();
-        let known = |text: &&str| !text.is_empty() && !text.contains("{{");
+        let known = |text: &&str| !text.is_empty() && self.application.is_final(text);
         let name = given(options, &["releaseName"]).or(Some(application.name())).filter(known).unwrap_or("release");
         let namespace = given(options, &["namespace"]).or(given(application, &["spec", "destination", "namespace"]));
         let mut release = Release::declared(&self.owner, chart, name, namespace.filter(known).unwrap_or_default());

@@ -78,6 +78,7 @@ pub(in crate::repository) fn generate(
             Ok(Application {
                 value: instantiate(spec, &template, parameters, syntax)?,
                 is_open,
+                is_exact: !is_open && doubt.is_none(),
                 doubt,
                 is_approximate,
                 unknown_patch: patch.filter(|_| is_approximate).map(str::to_owned),
@@ -106,6 +107,7 @@ pub(in crate::repository) fn generate(
                 applications.push(Application {
                     value: template.clone(),
                     is_open: true,
+                    is_exact: false,
                     doubt,
                     is_approximate: false,
                     unknown_patch: patch.map(str::to_owned),

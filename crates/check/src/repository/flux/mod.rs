@@ -4,6 +4,7 @@ mod apply;
 mod dependencies;
 mod ignore;
 mod installation;
+mod operator;
 mod release;
 mod scan;
 
@@ -12,6 +13,7 @@ pub(super) use dependencies::check_references;
 pub(super) use ignore::{Ignore, RuleFiles};
 pub(super) use installation::Installation;
 pub(crate) use installation::installed_version;
+pub(super) use operator::{sync_objects, syncs};
 pub(super) use release::release;
 pub(super) use scan::Scan;
 

@@ -256,3 +256,16 @@ fn a_value_may_affect_the_objects_that_a_placeholder_hides() {
         assert_eq!(severities(&report, "placeholders"), Vec::from_iter(is_unknown.then_some("warning")), "{report}");
     }
 }
+
+#[test]
+fn a_parameter_that_no_generator_provides_stays_in_the_namespace() {
+    for (generator, expected) in [
+        ("{list: {elements: [{name: a, ns: shop}]}}", None),
+        ("{list: {elements: [{name: a, namespace: shop}]}}", Some("error")),
+        ("{clusters: {}}", None),
+    ] {
+        let set = application_set(generator).replace("namespace: default", "namespace: '{{ns}}'");
+        let report = review(&[("map.yaml", CONFIG_MAP)], &[("set.yaml", &set), ("apps/a.yaml", CLAIM)]);
+        assert_eq!(severities(&report, "{{ns}}"), Vec::from_iter(expected), "{report}");
+    }
+}

@@ -16,6 +16,8 @@ mod marks;
 mod masking;
 mod merges;
 mod obstacles;
+mod operator;
+mod outside;
 mod prerequisites;
 mod references;
 mod releases;

@@ -1,0 +1,39 @@
+//! The directories that Argo CD deploys from outside the checked paths.
+
+use super::*;
+
+/// Reviews one path of a repository in which a root that does not prune deploys an Application that does.
+fn review_path(path: &str, files: &Files, edits: &Files) -> String {
+    let root = parent().replace("{prune: true}", "{}");
+    let files = [&[("clusters/root.yaml", &*root), ("children/shop.yaml", APPLICATION)], files].concat();
+    let copies = [repository(&files), repository(&[&files, edits].concat())];
+    compare_sources(copies.each_ref().map(|copy| {
+        let top = copy.path().canonicalize().unwrap();
+        assert!(Command::new("git").args(["init", "--quiet"]).current_dir(&top).status().unwrap().success());
+        Sources { work_tree: Some(top.clone()), ..sources(&top.join(path)) }
+    }))
+}
+
+#[test]
+fn a_plain_directory_is_followed() {
+    let review = |text| review_path("clusters", &[("apps/a.yaml", CLAIM)], &[("apps/a.yaml", text)]);
+    expect(&review(CONFIG_MAP), "data loss", true);
+    assert_eq!(severities(&review(&CONFIG_MAP.replace("settings", "BAD")), "Invalid value"), ["error"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_kustomization_is_followed() {
+    let files = [
+        ("apps/a.yaml", CLAIM),
+        ("apps/b.yaml", CONFIG_MAP),
+        ("apps/kustomization.yaml", "resources: [a.yaml, b.yaml]"),
+    ];
+    expect(&review_path("clusters", &files, &[("apps/kustomization.yaml", "resources: [b.yaml]")]), "data loss", true);
+}
+
+#[test]
+fn a_source_that_is_not_built_may_have_applications_that_prune() {
+    let report = review_path("clusters/root.yaml", &[("apps/a.yaml", CLAIM)], &[("apps/a.yaml", CONFIG_MAP)]);
+    assert_eq!(severities(&report, "may read it"), ["warning"], "{report}");
+}
