@@ -84,36 +84,49 @@ impl Redactor {
             for form in [escaped, &printed, value, &STANDARD.encode(value)] {
                 message = message.replace(form, MASK);
             }
-            if message.contains(['%', '+']) && !value.chars().all(|c| c.is_ascii_alphanumeric()) {
-                message = without_url_form(&message, value);
+            // No escape sequence changes a letter or a digit, so most messages need no closer look.
+            if value.split(|c: char| !c.is_ascii_alphanumeric()).all(|word| message.contains(word)) {
+                message = without_escaped_forms(&message, value);
             }
         }
         message
     }
 }
 
-/// Masks a value as a URL quotes it. Libraries differ in the characters that they escape.
-fn without_url_form(message: &str, value: &str) -> String {
-    let length_of = |text: &[u8], byte: u8| {
-        let code = text.strip_prefix(b"%").and_then(|rest| str::from_utf8(rest.get(..2)?).ok());
-        match text.first() {
-            _ if code.and_then(|digits| u8::from_str_radix(digits, 16).ok()) == Some(byte) => Some(3),
-            Some(first) if *first == byte || (*first, byte) == (b'+', b' ') => Some(1),
-            _ => None,
-        }
-    };
+/// Masks a value as a URL or a string literal quotes it, even repeatedly. Libraries differ in what they escape.
+fn without_escaped_forms(message: &str, value: &str) -> String {
     let mut masked = String::new();
     let mut rest = message;
     while let Some(first) = rest.chars().next() {
-        let end = value.bytes().try_fold(0, |end, byte| Some(end + length_of(&rest.as_bytes()[end..], byte)?));
-        let (text, remainder) = match end.and_then(|end| rest.get(end..)) {
-            Some(remainder) => (MASK, remainder),
-            None => rest.split_at(first.len_utf8()),
+        let (text, remainder) = match value.chars().try_fold(rest, after_character) {
+            Some(remainder) if remainder.len() < rest.len() => (MASK, remainder),
+            _ => rest.split_at(first.len_utf8()),
         };
         masked.push_str(text);
         rest = remainder;
     }
     masked
+}
+
+/// Returns the rest of a text that starts with a character, or with an escape sequence for it.
+fn after_character(text: &str, character: char) -> Option<&str> {
+    if character.is_ascii_alphanumeric() {
+        return text.strip_prefix(character);
+    }
+    let after_code = |text, marker, digits, code: u32| {
+        let (number, rest) = str::strip_prefix(text, marker)?.split_at_checked(digits)?;
+        (u32::from_str_radix(number, 16) == Ok(code)).then_some(rest)
+    };
+    let unquoted = text.trim_start_matches('\\');
+    let in_url =
+        character.encode_utf8(&mut [0; 4]).bytes().try_fold(text, |rest, byte| after_code(rest, '%', 2, byte.into()));
+    in_url.or_else(|| after_code(unquoted, 'u', 4, character.into())).or_else(|| match character {
+        // Each further quotation doubles the backslashes.
+        '\\' => Some(unquoted),
+        ' ' => text.strip_prefix([' ', '+']),
+        '\n' => text.strip_prefix('\n').or(unquoted.strip_prefix('n')),
+        _ => unquoted.strip_prefix(character),
+    })
 }
 
 /// Returns a number as Go prints a float with an exponent. Helm holds every number in values as a float.
@@ -160,6 +173,7 @@ mod tests {
             ("failed to reach db://app:swordfish@host", "failed to reach db://app:***@host"),
             (r#"a"b<c\d, a\"b<c\\d, a\"b\u003cc\\d"#, "***, ***, ***"),
             ("é://a%22b%3Cc%5cd@host/%, ?p=a%22b<c%5Cd%", "é://***@host/%, ?p=***%"),
+            (r#""{\"a\":\"a\\\"b\\u003cc\\\\d\"}""#, r#""{\"a\":\"***\"}""#),
             ("bad 73619284 or 7.3619284e+07", "bad *** or ***"),
             ("app is public", "app is public"),
         ] {
