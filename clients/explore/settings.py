@@ -104,6 +104,8 @@ def reconcile(database: Json) -> None:
         metadata = {"name": name, "ownerReferences": [owner], "finalizers": ["example.org/backup"]}
         backup = {"apiVersion": "example.org/v1", "kind": "Backup", "metadata": metadata}
         send("POST", "/apis/example.org/v1/namespaces/default/backups", backup, tolerated=409)
+    if "always-fails" in BUGS:
+        print(f'ERROR Reconciler error {{"name": "{name}", "error": "no owner"}}\n' * 4, flush=True)
     if "fails-without-crd" in BUGS:
         print('ERROR Reconciler error: no matches for kind "Backup" in version "example.org/v1"')
     if "rejected" in BUGS or ("rejected-edit" in BUGS and data.get("replicas") != "1"):

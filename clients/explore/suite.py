@@ -508,6 +508,13 @@ def test_a_resource_that_the_operator_neglects_is_no_result(work: Path) -> None:
     steps = ["small.yaml", f"{work}/other.yaml"]
     expect(undisturbed(work, 2, "only-first", *steps).stderr, "did nothing for Database default/other")
     undisturbed(work, 0, "", *steps)
+    (work / "both.yaml").write_text("---\n".join((HERE / step).read_text() for step in steps))
+    expect(undisturbed(work, 2, "only-first", f"{work}/both.yaml").stderr, "did nothing for Database default/other")
+    undisturbed(work, 0, "", f"{work}/both.yaml")
+
+
+def test_a_reconciliation_that_keeps_failing_is_no_result(work: Path) -> None:
+    expect(undisturbed(work, 2, "always-fails", "small.yaml").stderr, 'a recurring "Reconciler error" for "db"')
 
 
 def test_a_crash_after_a_large_write_ends(work: Path) -> None:

@@ -2,6 +2,7 @@
 
 use crate::checks::Strictness;
 use crate::generate;
+use crate::rig::Write;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
 use crate::state::{Change, Checkpoint, Fields, Id, Object, Readiness, Symptom, is_within, text};
@@ -15,6 +16,9 @@ const GOALS: [&str; 6] = ["ready", "available", "reconciled", "synced", "succe",
 /// Parts of the names and values that show only that the operator has seen an object.
 const ATTEMPTS: [&str; 8] =
     ["observedgeneration", "progress", "reconciling", "pending", "paused", "suspended", "attempt", "retr"];
+
+/// The fields of a status that describe the last reconciliation. Others, such as `lastError`, may be history.
+const VERDICTS: [&str; 3] = [".status.conditions", ".status.error", ".status.errorMessage"];
 
 /// The ends of the paths by which a Pod template refers to an object that its Pods need, with the object's kind.
 const REFERENCES: [(&str, &str); 9] = [
@@ -46,7 +50,7 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
         for object in state.objects.iter().filter(|object| object.id.builtin_kind().is_empty()) {
             let is_failing = strictness == Strictness::Strict
                 && !has_result(&object.fields)
-                && problems.iter().any(|(id, path)| **id == object.id && is_within(path, ".status.conditions"));
+                && problems.iter().any(|(id, path)| **id == object.id && VERDICTS.iter().any(|it| is_within(path, it)));
             reports.entry(&object.id).or_default().push((readiness(&object.fields), is_failing));
         }
     }
@@ -86,15 +90,22 @@ pub(crate) fn has_unready_pods(state: &Checkpoint) -> bool {
     })
 }
 
-/// Returns the workloads that need an absent object, each with that object, unless they only wait for a later step.
-/// Simulated Pods start without most objects, which lets the exploration continue if another product would create one.
-pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Id)> {
-    let mut histories = BTreeMap::<(&Id, Id), Vec<bool>>::new();
+/// An object that Pods need, and possibly one of its keys.
+pub(crate) type Need = (Id, Option<String>);
+
+/// Returns the workloads with an unmet need, each with that need, unless they only wait for a later step. Simulated Pods
+/// start without most objects, which lets the exploration continue if another product would create one.
+pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Need)> {
+    let mut histories = BTreeMap::<(&Id, Need), Vec<bool>>::new();
     for state in states {
         for workload in state.objects.iter().filter(|object| object.id.is_workload() && !object.is_terminating()) {
-            for needed in needs(workload) {
-                let exists = state.objects.iter().any(|object| needed.stands_for(&object.id));
-                histories.entry((&workload.id, needed)).or_default().push(exists);
+            for (needed, key) in needs(workload) {
+                let has_key = |object: &Object, key| {
+                    ["data", "binaryData"].iter().any(|map| object.fields.contains_key(&format!(".{map}.{key}")))
+                };
+                let mut targets = state.objects.iter().filter(|object| needed.stands_for(&object.id));
+                let is_met = targets.any(|object| key.as_ref().is_none_or(|key| has_key(object, key)));
+                histories.entry((&workload.id, (needed, key))).or_default().push(is_met);
             }
         }
     }
@@ -102,20 +113,20 @@ pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Id)> {
 }
 
 /// Returns the objects without which the Pods of a workload do not start.
-fn needs(workload: &Object) -> BTreeSet<Id> {
+fn needs(workload: &Object) -> BTreeSet<Need> {
     let mut needed = BTreeSet::new();
     for (path, name) in workload.fields.iter().filter(|(path, _)| is_within(path, ".spec.template.spec")) {
         let Some((_, kind)) = REFERENCES.iter().find(|(end, _)| path.ends_with(end)) else { continue };
-        let optional = path.rsplit_once('.').and_then(|(parent, _)| workload.fields.get(&format!("{parent}.optional")));
+        let sibling = |key| workload.fields.get(&format!("{}.{key}", path.rsplit_once('.')?.0));
         // A claim template replaces the volume of the same name.
         let is_replaced = workload.fields.iter().any(|(field, volume)| {
             is_within(field, ".spec.volumeClaimTemplates")
                 && field.ends_with(".metadata.name")
                 && is_within(path, &format!(".spec.template.spec.volumes.{}", text(volume)))
         });
-        if optional != Some(&Value::Bool(true)) && !is_replaced {
-            needed
-                .insert(Id::of(&json!({"kind": kind, "metadata": {"namespace": workload.id.namespace, "name": name}})));
+        if sibling("optional") != Some(&Value::Bool(true)) && !is_replaced {
+            let object = json!({"kind": kind, "metadata": {"namespace": workload.id.namespace, "name": name}});
+            needed.insert((Id::of(&object), sibling("key").map(|key| text(key).to_owned())));
         }
     }
     needed
@@ -123,31 +134,57 @@ fn needs(workload: &Object) -> BTreeSet<Id> {
 
 /// Returns whether the operator leaves a missing object to others: a custom resource or an annotation has its name, as
 /// the user's sample or a request for a certificate does, or the name comes from a generated edit.
-pub(crate) fn is_left_to_others(missing: &Id, states: &[Checkpoint]) -> bool {
-    missing.name.contains(generate::WORD)
-        || states.iter().flat_map(|state| &state.objects).any(|object| {
-            let is_custom = object.id.builtin_kind().is_empty();
-            let is_request = |path: &str| is_within(path, if is_custom { ".spec" } else { ".metadata.annotations" });
-            object.fields.iter().any(|(path, value)| is_request(path) && *value == *missing.name)
-        })
+pub(crate) fn is_left_to_others((missing, key): &Need, states: &[Checkpoint]) -> bool {
+    let objects = || states.iter().flat_map(|state| &state.objects);
+    // Many operators record the name of the owner in an annotation.
+    let names_owner = objects().any(|object| object.id.builtin_kind().is_empty() && object.id.name == missing.name);
+    let requests = |object: &Object| {
+        let parent = match object.id.builtin_kind() {
+            "" => ".spec",
+            _ if names_owner => return false,
+            _ => ".metadata.annotations",
+        };
+        object.fields.iter().any(|(path, value)| is_within(path, parent) && *value == *missing.name)
+    };
+    key.iter().chain([&missing.name]).any(|name| name.contains(generate::WORD)) || objects().any(|it| requests(it))
 }
 
-/// Returns the custom resources for which the operator has done nothing, although it works on others of their kind.
-pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording) -> BTreeSet<&'a Id> {
+/// Returns the custom resources for which the operator has done nothing, although it works on others of their kind, or
+/// declares a controller for it.
+pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: &BTreeSet<String>) -> BTreeSet<&'a Id> {
     let mut resources = BTreeSet::new();
-    let mut handled = BTreeSet::from_iter(run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id));
+    let mut handled = BTreeSet::new();
     for (action, (activity, state)) in actions.iter().zip(run.activities.iter().zip(&run.checkpoints).skip(1)) {
         let ids = state.objects.iter().map(|object| &object.id);
-        for id in ids.filter(|id| id.builtin_kind().is_empty() && action.declares(id)) {
-            resources.insert(id);
+        let declared = Vec::from_iter(ids.filter(|id| id.builtin_kind().is_empty() && action.declares(id)));
+        for &id in &declared {
+            // A write is for the only resource of its step, or for the one after which its object is named.
+            let is_for_it = |write: &Write| {
+                declared.len() == 1 || write.id.namespace == id.namespace && write.id.name.contains(&id.name)
+            };
             let has_dependents = run.checkpoints.iter().any(|state| !state.dependents(&[id].into()).is_empty());
-            if has_dependents || !activity.writes.is_empty() {
+            if run.has_written(id) || has_dependents || activity.writes.iter().any(is_for_it) {
                 handled.insert(id);
             }
         }
+        // Work that cannot be attributed may be for any of the step's resources.
+        if !activity.writes.is_empty() && !declared.iter().any(|id| handled.contains(id)) {
+            handled.extend(&declared);
+        }
+        resources.extend(declared);
     }
-    let (handled, idle): (BTreeSet<_>, BTreeSet<_>) = resources.into_iter().partition(|id| handled.contains(id));
-    idle.into_iter().filter(|id| handled.iter().any(|other| other.kind == id.kind)).collect()
+    let is_expected = |id: &&Id| controlled.contains(&id.kind) || handled.iter().any(|other| other.kind == id.kind);
+    resources.difference(&handled).copied().filter(is_expected).collect()
+}
+
+/// Returns the names of the resources whose reconciliation keeps failing after a step, and gets no further in a later one.
+pub(crate) fn failing(run: &Recording) -> BTreeSet<&str> {
+    let mut failing = BTreeSet::new();
+    for activity in &run.activities {
+        failing.retain(|name| !activity.writes.iter().any(|write| write.id.name.contains(name)));
+        failing.extend(activity.failing.iter().map(String::as_str));
+    }
+    failing
 }
 
 /// Returns whether a later reconciliation could repair a difference, and may wait for a resource that is ready in none
@@ -347,6 +384,7 @@ mod tests {
             (vec![json!({}), json!({"conditions": degraded})], [0, 0]),
             (vec![json!({"ready": true, "conditions": degraded})], [0, 0]),
             (vec![json!({"phase": "Running", "failoverMode": "auto"})], [0, 0]),
+            (vec![json!({"error": "no route"})], [0, 1]),
             (vec![json!({"phase": "Failed"})], [1, 1]),
         ] {
             let states = Vec::from_iter(statuses.iter().map(|status| {
@@ -400,6 +438,8 @@ mod tests {
     #[test]
     fn a_reference_is_missing_unless_it_is_optional_or_exists() {
         let volume = |secret| json!({"volumes": [{"name": "tls", "secret": secret}]});
+        let variable =
+            |key| json!({"containers": [{"env": [{"valueFrom": {"secretKeyRef": {"name": "db", "key": key}}}]}]});
         for (pod, expected) in [
             (json!({"serviceAccountName": "db"}), "ServiceAccount shop/db"),
             (
@@ -409,17 +449,19 @@ mod tests {
             (volume(json!({"secretName": "other"})), "Secret shop/other"),
             (volume(json!({"secretName": "other", "optional": true})), ""),
             (volume(json!({"secretName": "db"})), ""),
+            (variable("password"), ""),
+            (variable("other"), "Secret shop/db"),
         ] {
             let metadata = json!({"namespace": "shop", "name": "db"});
             let objects = [
                 json!({"kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}}),
-                json!({"kind": "Secret", "metadata": metadata}),
+                json!({"kind": "Secret", "metadata": metadata, "data": {"password": "YQ=="}}),
             ];
             let [workload, secret] =
                 objects.map(|object| std::sync::Arc::new(Rules::default().reduce(object).unwrap()));
             let mut states = [vec![workload.clone()], vec![workload, secret]]
                 .map(|objects| Checkpoint { objects, ..Checkpoint::default() });
-            let missing: String = missing_references(&states).iter().map(|(_, id)| id.to_string()).collect();
+            let missing: String = missing_references(&states).iter().map(|(_, (id, _))| id.to_string()).collect();
             assert_eq!(missing, expected, "{pod}");
             states.reverse();
             assert_eq!(missing_references(&states).is_empty(), pod.to_string().contains("optional"), "{pod}");
@@ -428,7 +470,7 @@ mod tests {
 
     #[test]
     fn a_missing_object_is_left_to_others_only_if_something_requests_it() {
-        let missing = Id::of(&json!({"kind": "Secret", "metadata": {"name": "tls"}}));
+        let missing = (Id::of(&json!({"kind": "Secret", "metadata": {"name": "tls"}})), None);
         for (object, expected) in [
             (json!({"apiVersion": "a.io/v1", "metadata": {}, "spec": {"secretName": "tls"}}), true),
             (json!({"kind": "Service", "metadata": {"annotations": {"a.io/certificate": "tls"}}}), true),

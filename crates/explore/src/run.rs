@@ -9,7 +9,7 @@ use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
 use crate::rig::{
-    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, PanicWatch, Process, Rejection, StepError,
+    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, LogWatch, Process, Rejection, StepError,
     Template, Topic, User, Watches,
 };
 use crate::scenario::{Action, Scenario};
@@ -185,7 +185,7 @@ impl Runner<'_> {
                 clock,
                 checkpoints,
                 activities,
-                panics: PanicWatch::default(),
+                log_watch: LogWatch::default(),
                 deleted_child: None,
                 hints: Vec::new(),
             };
@@ -256,7 +256,7 @@ struct Run<'a> {
     cluster: Cluster,
     endpoint: Option<Endpoint<'a>>,
     log: PathBuf,
-    panics: PanicWatch,
+    log_watch: LogWatch,
     clock: Clock,
     checkpoints: Vec<Checkpoint>,
     activities: Vec<Activity>,
@@ -491,6 +491,7 @@ impl Run<'_> {
         let mut state = self.cluster.interceptor.state();
         state.rejections.end_step();
         state.activity.unresolved = state.rejections.unresolved(self.runner.rules.strictness);
+        state.activity.failing = self.log_watch.failing();
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));
         self.checkpoints.push(state.journal.take_checkpoint());
@@ -595,8 +596,10 @@ impl Run<'_> {
         self.runner.products.finish_deletions(&self.cluster).await;
         tokio::time::sleep(TICK).await;
         let status = self.operator.as_mut().and_then(Process::exit_status);
-        let has_panicked = self.runner.rules.strictness == Strictness::Strict && self.panics.has_new_panic(&self.log);
-        if status.is_some() || has_panicked {
+        if self.runner.rules.strictness == Strictness::Strict {
+            self.log_watch.advance(&self.log);
+        }
+        if status.is_some() || self.log_watch.has_panicked {
             self.cluster.interceptor.state().journal.catch_up().map_err(|error| Error::Rig(error.into()))?;
             let exit = match status {
                 Some(_) if rig::has_lost_election(&self.log) => None,
@@ -619,6 +622,9 @@ impl Run<'_> {
             return Err(Stop::Diverged(vec![violation]));
         }
         let progress = [state.journal.commits.len(), state.requests.len(), state.awaited.len()];
+        if progress[0] != clock.progress[0] {
+            self.log_watch.note_change();
+        }
         if progress[0] != clock.progress[0] && !self.checkpoints.is_empty() && self.user.current().is_none() {
             clock.longest_pause = clock.longest_pause.max(clock.quiet);
         }

@@ -32,6 +32,8 @@ pub(crate) struct Project {
     pub setup: Action,
     /// The API groups of the CRDs in its kustomizations, and of the APIs in `PROJECT`.
     groups: BTreeSet<String>,
+    /// The kinds that have a controller according to `PROJECT`.
+    pub controlled_kinds: BTreeSet<String>,
     deployment: Manifest,
     /// Warnings about the objects that do not come from the kustomizations.
     warnings: Vec<String>,
@@ -127,7 +129,11 @@ impl Project {
         };
         let mut manifests = assemble(build)?;
         let mut groups = groups(&manifests);
-        groups.extend(declared_groups(&read_project_file()?));
+        let file = read_project_file()?;
+        groups.extend(declared_groups(&file));
+        let resources = file.get("resources").and_then(Value::as_array).unwrap_or_default().iter();
+        let controlled = resources.filter(|resource| resource.get("controller") == Some(&Value::Bool(true)));
+        let controlled_kinds = controlled.filter_map(|resource| Some(resource.str_at(&["kind"])?.to_owned())).collect();
         let mut warnings = Vec::new();
         let known: Vec<&Manifest> = manifests.iter().chain(others.iter().copied()).collect();
         for (path, crd) in crds::missing(Path::new("."), &known) {
@@ -138,7 +144,7 @@ impl Project {
             ));
             manifests.push(crd);
         }
-        Ok(Project { groups, warnings, ..Project::new(manifests, others)? })
+        Ok(Project { groups, controlled_kinds, warnings, ..Project::new(manifests, others)? })
     }
 
     fn new(mut manifests: Vec<Manifest>, others: &[&Manifest]) -> Result<Project, Error> {
@@ -161,7 +167,13 @@ impl Project {
             setup.extend(namespace(name)?.manifests);
         }
         let setup = Action::new(Step::Apply(DEFAULT.into()), setup);
-        Ok(Project { setup, groups: BTreeSet::new(), deployment, warnings: Vec::new() })
+        Ok(Project {
+            setup,
+            groups: BTreeSet::new(),
+            controlled_kinds: BTreeSet::new(),
+            deployment,
+            warnings: Vec::new(),
+        })
     }
 
     /// Returns the other products in a setup. The project defines none of their API groups, and no step uses them.

@@ -127,6 +127,8 @@ pub(crate) struct Activity {
     pub rejected: BTreeSet<Rejection>,
     /// The rejected requests, of this step or an earlier one, that it had not made up for when the step ended.
     pub unresolved: BTreeSet<Rejection>,
+    /// The names of the resources whose reconciliation kept failing when the step ended.
+    pub failing: BTreeSet<String>,
 }
 
 impl Activity {

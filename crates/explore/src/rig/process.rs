@@ -157,26 +157,6 @@ pub(crate) fn has_lost_election(log: &Path) -> bool {
     message.is_ok_and(|message| last_lines(log, usize::MAX).iter().any(|line| message.is_match(line)))
 }
 
-/// Follows a log, to find the panics from which controller-runtime recovers. They end no process.
-#[derive(Default)]
-pub(crate) struct PanicWatch {
-    /// The length of the complete lines that were read.
-    offset: u64,
-}
-
-impl PanicWatch {
-    /// Returns whether the lines since the last call report a panic.
-    pub fn has_new_panic(&mut self, log: &Path) -> bool {
-        let mut bytes = Vec::new();
-        if let Ok(mut file) = File::open(log) {
-            let _ = file.seek(SeekFrom::Start(self.offset)).and_then(|_| file.read_to_end(&mut bytes));
-        }
-        let complete = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        self.offset += complete as u64;
-        String::from_utf8_lossy(&bytes[..complete]).contains("Observed a panic")
-    }
-}
-
 /// Returns the end of a log.
 pub(crate) fn last_lines(log: &Path, count: usize) -> Vec<String> {
     let mut bytes = Vec::new();

@@ -1,7 +1,7 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{REFERENCES, Search};
-use crate::evidence::{halted, has_unready_pods, never_ready, problems};
+use crate::evidence::{failing, halted, has_unready_pods, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
@@ -313,6 +313,7 @@ impl<'a> History<'a> {
         };
         let is_idle = !has_resource(run) && has_resource(&runs[0]);
         run.unresolved.is_subset(&runs[0].unresolved)
+            && failing(run).is_subset(&failing(&runs[0]))
             && never_ready(&run.checkpoints, strictness).is_subset(&never_ready(&runs[0].checkpoints, strictness))
             && (is_idle || !reference::children(run).is_empty() || reference::children(&runs[0]).is_empty())
     }

@@ -87,9 +87,13 @@ impl Search<'_> {
         }
         if is_declared && self.runner.rules.strictness == Strictness::Strict {
             self.note_missing_crds(&reference.sequence.actions, &runs[0]);
-            for id in evidence::neglected(&reference.sequence.actions, &runs[0]) {
-                let message = format!("the operator did nothing for {id}, unlike for another {}", id.kind);
-                self.doubt(Some(Limit::MissingWork), message);
+            for id in evidence::neglected(&reference.sequence.actions, &runs[0], &self.controlled_kinds) {
+                self.doubt(Some(Limit::MissingWork), format!("the operator did nothing for {id}"));
+            }
+            // An operator may return an error in order to wait for its Pods.
+            for name in evidence::failing(&runs[0]).into_iter().filter(|_| !self.checks.pending_pods) {
+                let message = format!("the log has a recurring \"Reconciler error\" for {name:?} without any fault");
+                self.doubt(Some(Limit::NeverReady), message);
             }
         }
         if is_given && !has_findings {
@@ -146,12 +150,14 @@ impl Search<'_> {
 
     /// Records a doubt for each workload of the operator whose Pods would not start on a real node.
     pub(super) fn note_missing_references(&self, run: &Recording) {
-        for (workload, needed) in evidence::missing_references(&run.checkpoints) {
-            if !run.has_written(workload) || self.runner.rules.ignore.iter().any(|ignore| ignore.selects(&needed)) {
+        for (workload, need) in evidence::missing_references(&run.checkpoints) {
+            let (needed, key) = &need;
+            if !run.has_written(workload) || self.runner.rules.ignore.iter().any(|ignore| ignore.selects(needed)) {
                 continue;
             }
-            let message = format!("{workload} needs {needed}, which is absent, so real Pods would not start");
-            if self.needs_pods() && !evidence::is_left_to_others(&needed, &run.checkpoints) {
+            let key = key.as_ref().map(|key| format!("the key {key} of ")).unwrap_or_default();
+            let message = format!("{workload} needs {key}{needed}, which is absent, so real Pods would not start");
+            if self.needs_pods() && !evidence::is_left_to_others(&need, &run.checkpoints) {
                 self.doubt(Some(Limit::NeverReady), format!("{message}; create it, or pass it with --setup"));
             } else {
                 self.outcome.lock().hints.insert(message);

@@ -22,7 +22,7 @@ use crate::verdict::{Extras, shortfall};
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
 use history::History;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -101,6 +101,7 @@ pub fn investigate(
     // The user's setup comes first, because it may have the CRDs that the project's objects need.
     setup.extend(project.as_ref().map(|project| project.setup.clone()));
     let products = project.as_ref().map(|project| project.products(&setup, &actions)).unwrap_or_default();
+    let controlled_kinds = project.as_ref().map(|project| project.controlled_kinds.clone()).unwrap_or_default();
     let certificate = (checks.webhooks || checks.project).then(|| Certificate::issue(&setup));
     let certificate = certificate.transpose().map_err(Error::Rig)?;
     let mut completed = scenario.clone();
@@ -151,6 +152,7 @@ pub fn investigate(
         checks,
         options,
         further_samples,
+        controlled_kinds,
         jobs,
         started,
         extras: Mutex::default(),
@@ -176,6 +178,8 @@ struct Search<'a> {
     options: &'a Options<'a>,
     /// The samples of a project that each get a sequence of their own, after the given steps.
     further_samples: Vec<Action>,
+    /// The kinds for which a project declares a controller.
+    controlled_kinds: BTreeSet<String>,
     jobs: AtomicUsize,
     started: Instant,
     extras: Mutex<Extras>,

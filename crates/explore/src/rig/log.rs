@@ -1,0 +1,73 @@
+//! Follows the operator's log for the failures that controller-runtime catches, which show in no request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom};
+use std::path::Path;
+
+/// The number of failures in a row from which a reconciliation counts as failing for good. A stale cache causes fewer.
+const RETRIES: usize = 4;
+
+#[derive(Default)]
+pub(crate) struct LogWatch {
+    /// The length of the complete lines that were read.
+    offset: u64,
+    pub has_panicked: bool,
+    /// The number of failed reconciliations since the last change in the cluster, by the name of their resource.
+    failures: BTreeMap<String, usize>,
+}
+
+impl LogWatch {
+    /// Reads the lines since the last call.
+    pub fn advance(&mut self, log: &Path) {
+        let mut bytes = Vec::new();
+        if let Ok(mut file) = File::open(log) {
+            let _ = file.seek(SeekFrom::Start(self.offset)).and_then(|_| file.read_to_end(&mut bytes));
+        }
+        let complete = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        self.offset += complete as u64;
+        String::from_utf8_lossy(&bytes[..complete]).lines().for_each(|line| self.read(line));
+    }
+
+    fn read(&mut self, line: &str) {
+        self.has_panicked |= line.contains("Observed a panic");
+        if line.contains("Reconciler error") {
+            // JSON and zap's console format have `"name":`, and klog has ` name=`.
+            let field = line.split_once("\"name\":").or_else(|| line.split_once(" name="));
+            let name = field.and_then(|(_, rest)| rest.split('"').nth(1)).unwrap_or_default();
+            *self.failures.entry(name.to_owned()).or_default() += 1;
+        }
+    }
+
+    /// Forgets the failures so far, because the cluster has changed.
+    pub fn note_change(&mut self) {
+        self.failures.clear();
+    }
+
+    /// Returns the names of the resources whose reconciliation keeps failing.
+    pub fn failing(&self) -> BTreeSet<String> {
+        self.failures.iter().filter(|(_, count)| **count >= RETRIES).map(|(name, _)| name.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_repeated_failures_since_the_last_change_count() {
+        for line in [
+            r#"ERROR Reconciler error {"Db": {"name":"a","namespace":"b"}, "error": "c"}"#,
+            r#"{"msg":"Reconciler error","name":"a"}"#,
+            r#"E0102 "Reconciler error" err="c" namespace="b" name="a""#,
+        ] {
+            let mut watch = LogWatch::default();
+            (1..RETRIES).for_each(|_| watch.read(line));
+            assert!(watch.failing().is_empty());
+            watch.read(line);
+            assert_eq!(Vec::from_iter(watch.failing()), ["a"], "{line}");
+            watch.note_change();
+            assert!(watch.failing().is_empty());
+        }
+    }
+}
