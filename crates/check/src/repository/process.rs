@@ -63,7 +63,12 @@ pub(super) fn run(command: &mut Command, timeout: Duration) -> Result<Vec<u8>, R
         // A signal says nothing about the input.
         return Err(io::Error::other(status.to_string()).into());
     }
-    let message = message(&String::from_utf8_lossy(&content(stderr)?));
+    let stderr = String::from_utf8_lossy(&content(stderr)?).into_owned();
+    // A crash is a fault of this version of the program, and the deployer may have another.
+    if stderr.lines().any(|line| line.starts_with("panic: ")) && stderr.contains("\ngoroutine ") {
+        return Err(io::Error::other("it crashed; try another version").into());
+    }
+    let message = message(&stderr);
     Err(RunError::Failed(if message.is_empty() { status.to_string() } else { message }))
 }
 
@@ -120,6 +125,8 @@ mod tests {
         let failed = shell("printf '# Warning: old\\nError: bad\\n  input\\n' >&2; exit 1", long);
         assert_eq!(failed.unwrap_err().to_string(), "bad input");
         assert!(matches!(shell("kill -9 $$", Duration::MAX), Err(RunError::Io(_))));
+        let crashed = shell("printf 'panic: nil pointer\\n\\ngoroutine 1 [running]:\\n' >&2; exit 2", long);
+        assert!(matches!(crashed, Err(RunError::Io(_))));
         assert!(matches!(shell("exec sleep 600", Duration::ZERO), Err(RunError::Timeout(_))));
         assert!(matches!(shell("exec cat /dev/zero", long), Err(RunError::TooLarge)));
     }
