@@ -83,8 +83,16 @@ def reconcile(database: Json) -> None:
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
     if "unschedulable" in BUGS or "forgets-account" in BUGS:
         pod: Json = {"containers": [{"name": "db", "image": "db"}]}
-        pod |= {"nodeSelector": {"pool": "missing"}} if "unschedulable" in BUGS else {"serviceAccountName": "db"}
+        if "unschedulable" in BUGS:
+            pod["nodeSelector"] = {"pool": "missing"}
+        else:
+            pod["serviceAccountName"] = "db"
         spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
+        send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
+    if "stale-checksum" in BUGS:
+        marks = {"labels": {"app": name}, "annotations": {"checksum": data["id"][::-1]}}
+        pod = {"containers": [{"name": "db", "image": "db", "envFrom": [{"configMapRef": {"name": name}}]}]}
+        spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": marks, "spec": pod}}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
     if "leaks" in BUGS and data["replicas"] == "2":
         send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-peers"}}, tolerated=409)

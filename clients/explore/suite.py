@@ -521,6 +521,11 @@ def test_a_crash_after_a_large_write_ends(work: Path) -> None:
     inject(work, 0, "large", {"type": "crash", "write": {"verb": "create", "resource": "configmaps", "nth": 1}})
 
 
+def test_a_random_checksum_that_misses_an_edit_is_no_result(work: Path) -> None:
+    result = undisturbed(work, 2, "stale-checksum", "small.yaml", "large.yaml", oracles=["history"])
+    expect(result.stderr, "the random spec.template.metadata.annotations.checksum of Deployment default/db does not")
+
+
 def test_a_recovered_panic_is_a_finding(work: Path) -> None:
     expect(undisturbed(work, 1, "panics", "small.yaml", "large.yaml").stdout, "The operator panics")
 

@@ -8,6 +8,7 @@ use crate::scenario::{Action, Step};
 use crate::state::{Change, Checkpoint, Fields, Id, Object, Readiness, Symptom, is_within, text};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Parts of the names of the conditions and fields that report a problem if they are set.
 const PROBLEMS: [&str; 5] = ["degraded", "error", "fail", "invalid", "stalled"];
@@ -110,6 +111,21 @@ pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Need)>
         }
     }
     histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(reference, _)| reference).collect()
+}
+
+/// Returns the workloads that have kept their Pod template during a step, each with an input whose data has changed.
+pub(crate) fn kept_templates<'a>(before: &Checkpoint, after: &'a Checkpoint) -> Vec<(&'a Id, Id)> {
+    let has_new_data = |input: &Id| after.updated.iter().any(|(id, path)| id == input && is_within(path, ".data"));
+    let is_kept = |workload: &&Arc<Object>| {
+        let is_same = |old: &Arc<Object>| {
+            old.uid == workload.uid && old.digests.get(Object::TEMPLATE) == workload.digests.get(Object::TEMPLATE)
+        };
+        workload.id.is_workload() && before.objects.iter().any(is_same)
+    };
+    let changed_input = |workload: &'a Arc<Object>| {
+        Some((&workload.id, needs(workload).into_iter().map(|(input, _)| input).find(has_new_data)?))
+    };
+    after.objects.iter().filter(is_kept).filter_map(changed_input).collect()
 }
 
 /// Returns the objects without which the Pods of a workload do not start.

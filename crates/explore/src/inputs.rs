@@ -108,7 +108,9 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
     let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
-    let is_edit = !actions.last().is_some_and(|action| matches!(action.step, Step::Delete(_)));
+    let is_edit = actions.split_last().is_some_and(|(last, earlier)| {
+        !matches!(last.step, Step::Delete(_)) && earlier.iter().any(|action| action.overlaps(last))
+    });
     let objects = |is_selected: &dyn Fn(&Symptom) -> bool| {
         Vec::from_iter(differences.iter().filter(|it| is_selected(it)).filter_map(Symptom::object).cloned())
     };

@@ -1,13 +1,13 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{REFERENCES, Search};
-use crate::evidence::{failing, halted, has_unready_pods, never_ready, problems};
+use crate::evidence::{failing, halted, has_unready_pods, kept_templates, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Checkpoint, Losses, Symptom};
+use crate::state::{Baseline, Checkpoint, Losses, Object, Symptom, is_within};
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
 use parking_lot::Mutex;
@@ -243,7 +243,26 @@ impl<'a> History<'a> {
     pub fn hint(&self, actions: &[Action], run: &Recording, tolerated: &[Symptom]) {
         let (step, steps) = (actions.len(), Sequence::describe(actions));
         let random = reference::guide(&self.given.runs.read_recursive(), None).baseline.masked();
+        let [before, after] = [&run.checkpoints[step - 1], &run.checkpoints[step]];
+        for (workload, input) in kept_templates(before, after) {
+            // A checksum that covers a generated value differs in every cluster, so only its own history can show its state.
+            let checksums = random.iter().filter(|(name, _)| name.stands_for(workload));
+            let mut checksums = checksums.filter_map(|(_, field)| field.as_deref());
+            if let Some(field) = checksums.find(|field| is_within(field, "spec.template.metadata")) {
+                let message = format!(
+                    "{input} changes after `{steps}`, but the random {field} of {workload} does not, so its Pods may \
+                    keep the previous data; --ignore that field if it is no checksum of them"
+                );
+                self.search.doubt(Some(Limit::MissingWork), message);
+            }
+        }
         let hints = &mut self.search.outcome.lock().hints;
+        for (workload, _) in after.renewed.iter().filter(|(_, path)| path == Object::TEMPLATE) {
+            if !after.updated.iter().any(|(id, path)| id == workload && is_within(path, Object::TEMPLATE)) {
+                hints
+                    .insert(format!("{workload} replaces its Pods only for a new time, UUID or order in its template"));
+            }
+        }
         let is_new = |symptom: &&Symptom| self.hinted.lock().insert((*symptom).clone());
         let mut objects = BTreeSet::new();
         let shown = tolerated.iter().filter(|symptom| objects.insert(symptom.object())).filter(is_new);

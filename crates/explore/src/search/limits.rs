@@ -120,7 +120,12 @@ impl Search<'_> {
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
             let applies_resource = matches!(action.step, Step::Apply(_))
                 && action.manifests.iter().any(|manifest| manifest.id.builtin_kind().is_empty());
-            if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {
+            if activity.user_writes.is_empty() && is_replay && action.edit.is_some() {
+                self.doubt(
+                    Some(Limit::MissingWork),
+                    format!("the recorded edit `{action}` no longer changes anything"),
+                );
+            } else if activity.user_writes.is_empty() && !matches!(action.step, Step::Run(_)) {
                 self.warn(format!("the step `{action}` changed nothing"));
             } else if activity.writes.is_empty() && is_given && applies_resource {
                 self.warn(format!("the operator did not react to `{action}`"));

@@ -33,6 +33,8 @@ use std::time::{Duration, Instant};
 const REFERENCES: usize = 3;
 /// How often a run is tried if its fault is not injected, or if its divergence does not repeat.
 const ATTEMPTS: usize = 2;
+/// How often a replay tries a restart. Two items keep their order in all of them once in 256 times.
+const RESTARTS: usize = 8;
 /// A run's thread also runs its server, which needs room for deeply nested objects.
 const STACK: usize = 16 << 20;
 
@@ -425,6 +427,7 @@ impl Search<'_> {
                 return Ok(());
             };
             self.perturb_each(&[(reference, recorded.clone())])?;
+            self.repeat_restart(reference, recorded)?;
             if !self.outcome.lock().report.findings.is_empty() {
                 return Ok(());
             }
@@ -443,6 +446,20 @@ impl Search<'_> {
             self.note_unused_checks(&planned.iter().map(|(_, it)| &it.fault).collect::<Vec<_>>());
         }
         self.perturb_each(&planned)
+    }
+
+    /// Repeats a replayed restart that has passed. The next process may order a Pod template in the same way by chance.
+    fn repeat_restart(&self, reference: &Reference, recorded: &Perturbation) -> Result<(), Error> {
+        let has_workload =
+            reference.runs.read()[0].activities.iter().flat_map(|it| &it.writes).any(|it| it.id.is_workload());
+        let is_open = || {
+            let report = &self.outcome.lock().report;
+            report.findings.is_empty() && report.tested > 0
+        };
+        if has_workload && recorded.fault.restarts() && self.runner.rules.strictness == Strictness::Strict {
+            self.in_parallel(&[(); RESTARTS - 1], |()| Ok(is_open() && self.perturb(reference, recorded)?))?;
+        }
+        Ok(())
     }
 
     fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
@@ -554,6 +571,8 @@ impl Search<'_> {
         }
         let mut replay = self.replay(actions);
         replay.perturbation = Some(perturbation.clone());
+        // Without it, the same harm would pass if it came to occur without the fault too.
+        replay.checks.oracles.extend(self.checks.oracles.get(&Oracle::History));
         replay.children = reference::common_children(&reference.runs.read());
         let report = &mut self.outcome.lock().report;
         match group(report, actions, perturbation, &symptom) {
@@ -584,7 +603,7 @@ impl Search<'_> {
         results.into_inner().into_values().collect()
     }
 
-    /// Returns a replay of some steps. It checks their history only if its finding is about that.
+    /// Returns a replay of some steps, without the oracles that add steps or clusters.
     fn replay(&self, actions: &[Action]) -> Replay {
         let mut checks = Checks { edits: 0, seed: 0, ..self.checks.clone() };
         checks.oracles.retain(|oracle| matches!(oracle, Oracle::Restart | Oracle::Repair));
