@@ -526,6 +526,14 @@ def test_a_random_checksum_that_misses_an_edit_is_no_result(work: Path) -> None:
     expect(result.stderr, "the random spec.template.metadata.annotations.checksum of Deployment default/db does not")
 
 
+def test_a_replay_whose_edit_changes_nothing_is_no_result(work: Path) -> None:
+    sample = work / "sample.yaml"
+    sample.write_text((HERE / "small.yaml").read_text())
+    explore(work, 1, "--operator=./settings.py fixed-size", "--edits=1", str(sample))
+    sample.write_text((HERE / "large.yaml").read_text())
+    expect(explore(work, 2, f"--replay={work}/1.yaml").stderr, "no longer changes anything")
+
+
 def test_a_recovered_panic_is_a_finding(work: Path) -> None:
     expect(undisturbed(work, 1, "panics", "small.yaml", "large.yaml").stdout, "The operator panics")
 

@@ -193,6 +193,20 @@ pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: 
     resources.difference(&handled).copied().filter(is_expected).collect()
 }
 
+/// Returns whether two undisturbed runs agree on a configured field after some step, and another has a different value.
+/// A random value would not repeat. Annotations and statuses are left out, because they may have times and counters.
+pub(crate) fn is_racing(runs: &[&[Checkpoint]], id: &Id, field: &str) -> bool {
+    let path = format!(".{field}");
+    let is_configured = (is_within(&path, ".spec") || is_within(&path, ".data")) && !path.contains(".annotations.");
+    let steps = runs.iter().map(|run| run.len()).min().unwrap_or_default();
+    let varies = |step: usize| {
+        let objects = runs.iter().filter_map(|run| run[step].objects.iter().find(|object| object.id == *id));
+        let values = Vec::from_iter(objects.map(|object| object.fields.get(&path).map(Value::to_string)));
+        (2..values.len()).contains(&BTreeSet::from_iter(&values).len())
+    };
+    is_configured && (0..steps).any(varies)
+}
+
 /// Returns the names of the resources whose reconciliation keeps failing after a step, and gets no further in a later one.
 pub(crate) fn failing(run: &Recording) -> BTreeSet<&str> {
     let mut failing = BTreeSet::new();
@@ -433,6 +447,21 @@ mod tests {
                 Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }
             }));
             assert_eq!(stalled(&states).len(), expected, "{kind} {versions:?}");
+        }
+    }
+
+    #[test]
+    fn a_value_that_repeats_is_not_random() {
+        for (values, expected) in [([1, 2, 2], true), ([1, 2, 3], false), ([2, 2, 2], false)] {
+            let runs = values.map(|value| {
+                let object =
+                    json!({"kind": "Deployment", "metadata": {}, "spec": {"a": value}, "status": {"a": value}});
+                [Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }]
+            });
+            let id = &runs[0][0].objects[0].id;
+            let runs = runs.each_ref().map(|run| &run[..]);
+            assert_eq!(is_racing(&runs, id, "spec.a"), expected, "{values:?}");
+            assert!(!is_racing(&runs, id, "status.a"));
         }
     }
 

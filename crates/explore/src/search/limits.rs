@@ -40,8 +40,14 @@ impl Search<'_> {
         let runs = reference.runs.read();
         let is_given = reference.sequence.first_new == 0;
         let is_declared = is_given || reference.sequence.adds_sample;
+        let states = Vec::from_iter(runs.iter().map(|run| run.checkpoints.as_slice()));
+        let is_strict = self.runner.rules.strictness == Strictness::Strict;
         for (id, field) in reference::guide(&runs, None).baseline.masked() {
             match field {
+                Some(field) if is_strict && evidence::is_racing(&states, &id, &field) => self.doubt(
+                    Some(Limit::Unstable),
+                    format!("the undisturbed runs disagree on {field} of {id}, which may be a race"),
+                ),
                 Some(field) => _ = self.outcome.lock().report.masked.insert(id.pattern(Some(&field))),
                 None => self.doubt(
                     Some(Limit::Unstable),
@@ -85,7 +91,7 @@ impl Search<'_> {
         {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
-        if is_declared && self.runner.rules.strictness == Strictness::Strict {
+        if is_declared && is_strict {
             self.note_missing_crds(&reference.sequence.actions, &runs[0]);
             for id in evidence::neglected(&reference.sequence.actions, &runs[0], &self.controlled_kinds) {
                 self.doubt(Some(Limit::MissingWork), format!("the operator did nothing for {id}"));
