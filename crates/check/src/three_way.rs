@@ -17,7 +17,9 @@ pub(crate) fn update(sandbox: &Sandbox, resource: &Resource, old: &Value, new: &
     patch.set_at(&["metadata", "name"], new.name().into());
     patch.set_at(&["metadata", "namespace"], sandbox.namespace(resource, new).into());
     let mut verdict = sandbox.patch(resource, &patch, mode);
-    if let Some(field) = lost_item("", new, &Value::Object(merged)).filter(|_| old.get("spec") != new.get("spec")) {
+    if old.get("spec") != new.get("spec")
+        && let Some(field) = lost_item("", new, &Value::Object(merged))
+    {
         let message = format!(
             "{field}: the cluster does not get this item, because the update confuses it with another of the same key; \
             use server-side apply, or give each its own key"

@@ -64,14 +64,10 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
 
 /// Returns the workloads that request Pods and have no ready one, unless they only wait for a later step.
 pub(crate) fn stalled(states: &[Checkpoint]) -> BTreeSet<&Id> {
-    let count = |object: &Object, paths: [&str; 2]| {
-        paths.iter().find_map(|path| object.fields.get(*path)?.as_u64()).unwrap_or_default()
-    };
     let mut histories = BTreeMap::<&Id, Vec<bool>>::new();
     for workload in states.iter().flat_map(|state| &state.objects).filter(|object| object.id.is_workload()) {
         if count(workload, [".spec.replicas", ".status.desiredNumberScheduled"]) > 0 {
-            let is_ready = count(workload, [".status.readyReplicas", ".status.numberReady"]) > 0;
-            histories.entry(&workload.id).or_default().push(is_ready);
+            histories.entry(&workload.id).or_default().push(ready_pods(workload) > 0);
         }
     }
     histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(id, _)| id).collect()
@@ -84,11 +80,18 @@ fn is_sound(history: &[bool]) -> bool {
 
 /// Returns whether a workload of a state has a Pod that is not ready.
 pub(crate) fn has_unready_pods(state: &Checkpoint) -> bool {
-    state.objects.iter().filter(|object| object.id.is_workload()).any(|workload| {
-        let count = |paths: [&str; 2]| paths.iter().find_map(|path| workload.fields.get(*path)?.as_u64());
-        count([".status.replicas", ".status.desiredNumberScheduled"]).filter(|count| *count > 0)
-            > count([".status.readyReplicas", ".status.numberReady"])
-    })
+    let mut workloads = state.objects.iter().filter(|object| object.id.is_workload());
+    workloads
+        .any(|workload| count(workload, [".status.replicas", ".status.desiredNumberScheduled"]) > ready_pods(workload))
+}
+
+fn ready_pods(workload: &Object) -> u64 {
+    count(workload, [".status.readyReplicas", ".status.numberReady"])
+}
+
+/// Returns a number of Pods, given its path in a replicated workload and in a DaemonSet.
+fn count(workload: &Object, paths: [&str; 2]) -> u64 {
+    paths.iter().find_map(|path| workload.fields.get(*path)?.as_u64()).unwrap_or_default()
 }
 
 /// An object that Pods need, and possibly one of its keys.
@@ -174,10 +177,8 @@ pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: 
         let ids = state.objects.iter().map(|object| &object.id);
         let declared = Vec::from_iter(ids.filter(|id| id.builtin_kind().is_empty() && action.declares(id)));
         for &id in &declared {
-            // A write is for the only resource of its step, or for the one after which its object is named.
-            let is_for_it = |write: &Write| {
-                declared.len() == 1 || write.id.namespace == id.namespace && write.id.name.contains(&id.name)
-            };
+            // An object is usually named after its resource.
+            let is_for_it = |write: &Write| write.id.namespace == id.namespace && write.id.name.contains(&id.name);
             let has_dependents = run.checkpoints.iter().any(|state| !state.dependents(&[id].into()).is_empty());
             if run.has_written(id) || has_dependents || activity.writes.iter().any(is_for_it) {
                 handled.insert(id);
