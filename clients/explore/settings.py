@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `shares-peers`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -95,7 +95,7 @@ def reconcile(database: Json) -> None:
         spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": marks, "spec": pod}}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
     if "leaks" in BUGS and data["replicas"] == "2":
-        send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-peers"}}, tolerated=409)
+        send("POST", CONFIG_MAPS, {"metadata": {"name": f"{'shared' if 'shares-peers' in BUGS and name != 'db' else name}-peers"}}, tolerated=409)
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
         send("PUT", f"{CONFIG_MAPS}/{name}", body)
     if "one-replica" in BUGS:

@@ -262,8 +262,8 @@ def test_a_restart_must_not_stop_pods(work: Path) -> None:
 def test_a_deletion_excuses_only_its_own_leftovers(work: Path) -> None:
     other = work / "other.yaml"
     other.write_text((HERE / "large.yaml").read_text().replace("name: db", "name: other"))
-    output = check_history(work, 1, "leaks", str(other), f"delete:{other}", "large.yaml", "small.yaml")
-    expect(output, "db-peers is left behind without any fault", "unlike in a new cluster: ConfigMap default/other-peers")
+    output = check_history(work, 1, "leaks shares-peers", str(other), f"delete:{other}", "large.yaml", "small.yaml")
+    expect(output, "db-peers is left behind without any fault", "unlike in a new cluster: ConfigMap default/shared-peers")
 
 
 def test_rejected_work_after_a_generated_edit_is_no_result(work: Path) -> None:
@@ -560,6 +560,49 @@ def test_an_operator_without_children_passes_only_with_a_result(work: Path) -> N
     scenario = {"operator": "./settings.py external silent", "steps": ["small.yaml", "run:true"]}
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
     explore(work, 0, f"--replay={work}/replay")
+
+
+def derive(work: Path, code: int, bugs: str, fault: dict[str, Any] | None, *arguments: str, steps: str = "small.yaml") -> str:
+    """Runs credentials.py with the oracles, and with at most one fault in its first step."""
+    scenario = {"operator": f"./credentials.py {bugs}", "steps": steps.split()}
+    replay = {"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history", "restart"]}}
+    (work / "replay").write_text(json.dumps(replay | {"perturbation": fault and {"step": 1, "fault": fault}}))
+    result = explore(work, code, f"--replay={work}/replay", *arguments)
+    return result.stdout + result.stderr
+
+
+def test_the_copy_of_an_address_must_be_current(work: Path) -> None:
+    deletion = {"type": "deleted-child", "group": "", "kind": "Service", "object": "default/db"}
+    expect(derive(work, 1, "stale-config", deletion), "<former address of Service default/db>", "<former node port")
+    expect(derive(work, 1, "forgets-address", {"type": "restart"}), 'data.url: "db://:5432')
+    derive(work, 0, "", deletion)
+
+
+def test_a_hash_must_be_that_of_the_stored_password(work: Path) -> None:
+    crash = {"type": "crash", "write": CREATE_SECRET}
+    expect(derive(work, 1, "stale-config hashes-candidate", crash), "disagrees with Secret default/db about data.hash")
+    expect(derive(work, 2, "salted", None), "data.hash of ConfigMap default/db", "--accept unverified")
+
+
+def test_an_edit_that_may_lose_data_is_no_result_unless_it_is_accepted(work: Path) -> None:
+    steps = "small.yaml large.yaml"
+    expect(derive(work, 2, "rotates", None, steps=steps), "Secret default/db gets a new value for data.settings", "--accept destructive")
+    expect(derive(work, 2, "moves-claim", None, steps=steps), "the empty PersistentVolumeClaim default/db-2 takes the place of db-1")
+    derive(work, 0, "rotates", None, "--accept=destructive", steps=steps)
+    derive(work, 0, "", None, steps=steps)
+
+
+def test_a_field_that_varies_without_being_generated_is_no_result(work: Path) -> None:
+    expect(derive(work, 2, "races", None), "the undisturbed runs disagree on data.peers")
+
+
+def test_a_child_must_not_outlive_its_resource(work: Path) -> None:
+    expect(derive(work, 1, "no-owner", None, steps="small.yaml delete:small.yaml"), "ConfigMap default/db is left behind without any fault")
+
+
+def test_a_timer_is_noticed_within_the_patience(work: Path) -> None:
+    expect(derive(work, 2, "timer", None, "--patience=9s"), "the operator changed ConfigMap default/db after `small.yaml` had settled")
+    expect(derive(work, 1, "sweeps-late", {"type": "restart"}, "--patience=5s"), "Secret default/db is deleted")
 
 
 def passes(test: Callable[[Path], None]) -> bool:

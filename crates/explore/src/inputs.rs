@@ -86,6 +86,22 @@ pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) 
     same.map(|(_, count)| count).sum::<usize>() >= count
 }
 
+/// Returns whether an object has the name of a custom resource that the steps remove, and no reason to outlive it. It
+/// would have one if it held data, recorded the removal, or were in a Namespace that is retained.
+pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
+    let has_name = |name: &str| format!("-{}-", object.name.replace(['.', ':'], "-")).contains(&format!("-{name}-"));
+    let is_child = |step: usize| {
+        let mut resources = actions[step - 1].manifests.iter().filter(|it| it.id.builtin_kind().is_empty());
+        resources.any(|resource| has_name(&resource.id.name))
+            && states[step - 1].objects.iter().any(|old| object.stands_for(&old.id) && !old.has_content())
+    };
+    let is_own_namespace = |id: &Id| {
+        id.builtin_kind() == "Namespace" && id.name == object.namespace && !actions.iter().any(|it| it.declares(id))
+    };
+    let mut created = states.iter().skip(1).flat_map(|state| &state.created);
+    removals(actions).into_iter().any(is_child) && !created.any(|new| is_own_namespace(&new.id))
+}
+
 /// Returns whether some steps replace or delete an object.
 pub(crate) fn has_history(actions: &[Action]) -> bool {
     key(actions) != key(&fresh(actions))
@@ -214,6 +230,12 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
                 && number.trim_matches('"').parse::<u64>().is_ok() =>
         {
             true
+        }
+        // Clients wait for it before they trust the status.
+        Symptom::Field { field, actual: Some(_), expected: Some(expected), .. }
+            if field == "status.observedGeneration" && expected == "\"current\"" =>
+        {
+            false
         }
         // A rollout can stay stuck on a Pod of a version that the user has already replaced.
         Symptom::Field { object, field, actual, expected }

@@ -6,6 +6,9 @@ use crate::perturbation::Fault;
 use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom, is_within};
 use std::ops::Range;
 
+/// The starts of the names, zones and addresses of the simulated nodes. A new Pod can be placed on any of them.
+const PLACEMENTS: [&str; 3] = ["node-", "zone-", "198.51."];
+
 /// The differences between a run and its references.
 #[derive(Default)]
 pub(crate) struct Judgement {
@@ -63,12 +66,14 @@ impl Transition<'_> {
             }
         }
         let losses = self.losses();
+        let replaced = self.deleted_child.map(|child| baseline.replaced(before, after, |id| id == child));
         for difference in differences {
             let weight = match fault {
                 _ if strictness == Strictness::Lenient && baseline.may_be_harmless(&difference, steps, after) => {
                     Weight::Hint
                 }
                 _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
+                _ if replaced.as_ref().is_some_and(|replaced| replaced.contains(&difference)) => Weight::Harm,
                 Some(fault) if !losses.includes(&difference) => weigh(fault, &difference),
                 _ => Weight::Harm,
             };
@@ -121,8 +126,9 @@ fn may_follow_repair(difference: &Symptom) -> bool {
     match difference {
         Symptom::Field { field, .. } if is_within(field, "status") => !is_setback(difference),
         Symptom::Field { field, .. } if field.contains("metadata.annotations.") => true,
-        // The references can agree on an address or a node by chance, and any string can quote those.
-        Symptom::Field { actual: Some(actual), expected: Some(_), .. } => actual.starts_with('"'),
+        Symptom::Field { actual: Some(actual), expected: Some(expected), .. } => {
+            PLACEMENTS.iter().any(|start| actual.contains(start) && expected.contains(start))
+        }
         Symptom::Regenerated { .. } => true,
         _ => difference.surplus().is_some(),
     }
@@ -271,7 +277,8 @@ mod tests {
             ("Db:status.phase=Ready", "Db:status.phase=Failed", Weight::Harm),
             ("Secret:data.k=#1 ConfigMap:data.k=#1", "Secret:data.k=#1 ConfigMap:data.k=#2", Weight::Harm),
             ("Db:status.repairs=0", "Db:status.repairs=1", Weight::Hint),
-            ("Db:spec.peer=10.0.0.1", "Db:spec.peer=10.0.0.2", Weight::Hint),
+            ("Db:spec.peer=node-1", "Db:spec.peer=node-2", Weight::Hint),
+            ("Db:spec.peer=a", "Db:spec.peer=", Weight::Harm),
             ("ConfigMap:data.id=#1", "ConfigMap:data.id=#2", Weight::Expected),
             ("", "Job:spec.v=1", Weight::Expected),
         ] {

@@ -3,12 +3,13 @@
 //! [`explore`] records undisturbed runs of a [`Scenario`], plans perturbations from them, and compares each perturbed
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
-//! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `evidence`, `priority`, `plan`, `run`, `judgement`, `rig`, `invariant`, `inputs`, `generate`, `perturbation`,
-//! `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`. This crate is
-//! internal.
+//! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `destruction`,
+//! `reference`, `evidence`, `workloads`, `priority`, `plan`, `run`, `judgement`, `rig`, `invariant`, `inputs`, `generate`,
+//! `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`.
+//! This crate is internal.
 
 mod checks;
+mod destruction;
 mod edit;
 mod error;
 mod evidence;
@@ -31,6 +32,7 @@ pub mod state;
 mod tool;
 pub mod traces;
 mod verdict;
+mod workloads;
 
 #[doc(hidden)]
 pub use checks::{Checks, ExtraFault, Oracle, parse_name};

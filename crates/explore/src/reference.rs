@@ -115,6 +115,12 @@ impl Reference {
         Ok(failure)
     }
 
+    /// Returns whether a symptom is about a field on which the runs no longer agree, since one was added.
+    pub fn has_agreed_by_chance(&self, symptom: &Symptom) -> bool {
+        let Symptom::Field { object, field, .. } = symptom else { return false };
+        guide(&self.runs.read_recursive(), None).baseline.masked().contains(&(object.clone(), Some(field.clone())))
+    }
+
     /// Returns the steps as a correct operator may see them if the one after `step` comes early. It never sees a version
     /// that was replaced, and it handles two objects of one kind in any order.
     fn alternative(&self, step: usize) -> Option<Vec<Action>> {

@@ -71,9 +71,18 @@ impl Finding {
             Some(perturbation) => format!("{symptom} if {perturbation}."),
             None => format!("{symptom} without any fault."),
         };
-        let history = excerpt(&run, replay.perturbation.iter().any(|it| it.fault.trigger().is_some()));
+        let mut history = excerpt(&run, replay.perturbation.iter().any(|it| it.fault.trigger().is_some()));
+        if run.symptoms.iter().all(Symptom::is_in_status) && replay.perturbation.iter().any(|it| it.fault.restarts()) {
+            history.push("if this status is the right one, it is outdated unless the operator restarts".to_owned());
+        }
         let ignore = run.symptoms.first().and_then(Symptom::ignore_pattern);
         Finding { summary, symptoms: run.symptoms.clone(), history, also_if: Vec::new(), ignore, replay, run }
+    }
+
+    /// Returns the object that the operator has not updated after an edit, if that causes the finding.
+    pub(crate) fn skipped_update(&self) -> Option<&Id> {
+        let symptom = self.symptoms.first().filter(|_| self.replay.perturbation.is_none())?;
+        self.run.skipped_update(self.replay.scenario.steps.len(), symptom)
     }
 
     /// Removes the values of the run's Secrets from its trace and its log, where other objects may have copied them.

@@ -81,6 +81,13 @@ pub(crate) struct Trial<'a> {
     pub rendered: &'a [Arc<Object>],
 }
 
+/// A step after which even the expected state has to last for some time.
+#[derive(Clone, Copy, Default)]
+struct Hold {
+    step: usize,
+    time: Duration,
+}
+
 /// The result of a run.
 #[derive(Debug)]
 pub(crate) struct Recording {
@@ -107,6 +114,14 @@ impl Recording {
         self.directory.path().join(LOG)
     }
 
+    /// Returns the object that has a wrong field after a step because the operator has not written it at all. Every edit
+    /// then has the same cause.
+    pub fn skipped_update<'a>(&self, step: usize, symptom: &'a Symptom) -> Option<&'a Id> {
+        let Symptom::Field { object, .. } = symptom else { return None };
+        let writes = &self.activities.get(step)?.writes;
+        (!writes.iter().any(|write| object.stands_for(&write.id))).then_some(object)
+    }
+
     /// Returns whether the operator has changed an object.
     pub fn has_written(&self, id: &Id) -> bool {
         self.activities.iter().flat_map(|activity| &activity.writes).any(|write| write.id == *id)
@@ -117,12 +132,13 @@ impl Runner<'_> {
     /// Runs the steps on this thread.
     pub fn run(&self, actions: &[Action], guide: Option<&Guide>, trial: Option<Trial<'_>>) -> Result<Recording, Error> {
         let restarts = trial.is_some_and(|trial| trial.perturbation.fault.restarts());
-        self.record(actions, guide, trial, if restarts { self.scenario.timing.settle } else { Duration::ZERO })
+        let hold = Hold { step: actions.len(), time: self.scenario.timing.settle };
+        self.record(actions, guide, trial, if restarts { hold } else { Hold::default() })
     }
 
-    /// Runs the steps without a fault, and gives the operator `--patience` to finish the last one.
-    pub fn run_patiently(&self, actions: &[Action], guide: &Guide) -> Result<Recording, Error> {
-        self.record(actions, Some(guide), None, self.scenario.timing.patience)
+    /// Runs the steps without a fault, and gives the operator `--patience` to finish one of them.
+    pub fn run_patiently(&self, actions: &[Action], guide: Option<&Guide>, step: usize) -> Result<Recording, Error> {
+        self.record(actions, guide, None, Hold { step, time: self.scenario.timing.patience })
     }
 
     /// Fails if the exploration has to end.
@@ -142,20 +158,19 @@ impl Runner<'_> {
         actions: &[Action],
         guide: Option<&Guide>,
         trial: Option<Trial<'_>>,
-        last_hold: Duration,
+        hold: Hold,
     ) -> Result<Recording, Error> {
-        let mut results = (0..ELECTIONS).map(|_| self.record_once(actions, guide, trial, last_hold));
+        let mut results = (0..ELECTIONS).map(|_| self.record_once(actions, guide, trial, hold));
         let result = results.find(|result| !result.as_ref().is_err_and(Error::is_lost_election));
         result.unwrap_or_else(|| Err(Error::Rig(LostElection.into())))
     }
 
-    /// Runs the steps. Even the expected state has to last for `last_hold` after the last one.
     fn record_once(
         &self,
         actions: &[Action],
         guide: Option<&Guide>,
         trial: Option<Trial<'_>>,
-        last_hold: Duration,
+        hold: Hold,
     ) -> Result<Recording, Error> {
         self.check_end()?;
         let directory = tempfile::tempdir_in(&self.environment.directory)?;
@@ -189,7 +204,7 @@ impl Runner<'_> {
                 deleted_child: None,
                 hints: Vec::new(),
             };
-            let outcome = run.execute(last_hold).await;
+            let outcome = run.execute(hold).await;
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
                 Ok(()) => (Vec::new(), state.is_injected),
@@ -266,7 +281,7 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn execute(&mut self, last_hold: Duration) -> Result<(), Stop> {
+    async fn execute(&mut self, hold: Hold) -> Result<(), Stop> {
         // The built-in controllers first create the nodes and the default ServiceAccounts.
         self.wait(|run| run.clock.quiet >= TICK).await?;
         for action in &self.runner.setup {
@@ -288,8 +303,7 @@ impl Run<'_> {
             if let Some(perturbation) = self.trial.map(|it| it.perturbation).filter(|it| it.step == step) {
                 let steps = self.perturb(perturbation).await?;
                 step = steps.end;
-                // A timer or a resync can do harm long after the state has looked right.
-                self.settle(steps, self.reaction(), self.timing().settle).await?;
+                self.settle(steps, self.reaction(), self.aftermath(perturbation)).await?;
                 if matches!(perturbation.fault, Fault::DeletedChild { .. }) {
                     // The references do not predict later steps, because the child has lost its generated values.
                     break;
@@ -297,12 +311,20 @@ impl Run<'_> {
             } else {
                 self.begin(step).await?;
                 let minimum = if self.trial.is_some() { GLANCE } else { self.reaction() };
-                let hold = if step == self.actions.len() { last_hold } else { Duration::ZERO };
-                self.settle(step..step + 1, minimum, hold).await?;
+                let time = if step == hold.step { hold.time } else { Duration::ZERO };
+                self.settle(step..step + 1, minimum, time).await?;
                 step += 1;
             }
         }
         Ok(())
+    }
+
+    /// Returns how long the state has to stay right after a fault, because a timer or a resync can do harm later. A restart
+    /// at rest is watched for as long as an undisturbed run has shown that nothing happens without it.
+    fn aftermath(&self, perturbation: &Perturbation) -> Duration {
+        let usual = self.guide.and_then(|guide| guide.activities.get(perturbation.step));
+        let usual = usual.filter(|it| matches!(perturbation.fault, Fault::Restart {}) && it.settled_at.is_none());
+        usual.map_or(Duration::ZERO, |activity| activity.rest).max(self.timing().settle)
     }
 
     async fn begin(&mut self, step: usize) -> Result<(), Stop> {
@@ -477,6 +499,9 @@ impl Run<'_> {
             if run.user.current().is_some() || run.clock.quiet < minimum {
                 return false;
             }
+            // The next change of a periodic task would never leave enough time.
+            let has_resumed = run.cluster.interceptor.state().activity.settled_at.is_some();
+            let hold = if has_resumed { hold.min(run.timing().settle) } else { hold };
             let Some(guide) = guide else { return run.clock.quiet >= run.timing().settle.max(hold) };
             let revision = Some(run.cluster.interceptor.state().journal.revision());
             if judged != revision {
@@ -492,6 +517,7 @@ impl Run<'_> {
         state.rejections.end_step();
         state.activity.unresolved = state.rejections.unresolved(self.runner.rules.strictness);
         state.activity.failing = self.log_watch.failing();
+        state.activity.rest = self.clock.quiet;
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));
         self.checkpoints.push(state.journal.take_checkpoint());
@@ -565,7 +591,7 @@ impl Run<'_> {
             let allowance = if self.trial.is_some() { self.patience() } else { Duration::ZERO };
             if self.clock.quiet.is_zero() && self.clock.elapsed > self.timing().timeout + allowance {
                 let change = self.cluster.interceptor.state().journal.last_change();
-                return Err(Stop::Diverged(vec![Symptom::Unsettled { change }]));
+                return Err(Stop::Diverged([vec![Symptom::Unsettled { change }], self.irreversible_harm()].concat()));
             }
         }
     }
@@ -626,7 +652,12 @@ impl Run<'_> {
             self.log_watch.note_change();
         }
         if progress[0] != clock.progress[0] && !self.checkpoints.is_empty() && self.user.current().is_none() {
-            clock.longest_pause = clock.longest_pause.max(clock.quiet);
+            if self.trial.is_none() && clock.quiet >= self.runner.scenario.timing.settle {
+                let last = state.journal.commits[..clock.progress[0]].last().map_or(0, |commit| commit.revision);
+                state.activity.settled_at.get_or_insert(last);
+            } else {
+                clock.longest_pause = clock.longest_pause.max(clock.quiet);
+            }
         }
         clock.quiet = if has_stepped || progress != clock.progress { Duration::ZERO } else { clock.quiet + quiet };
         state.rejections.set_quiet(clock.quiet);

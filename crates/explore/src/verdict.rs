@@ -50,14 +50,18 @@ pub enum Limit {
     Rejected,
     /// A custom resource, or a workload of the operator, never becomes ready.
     NeverReady,
-    /// The undisturbed runs disagree on which objects exist, or only one of them fails.
+    /// The undisturbed runs disagree on something that is not generated, or only one of them fails.
     Unstable,
-    /// Irreversible harm has occurred once and did not repeat, or no time was left to repeat a divergence.
+    /// A divergence has occurred once and did not repeat, or no time was left to repeat it.
     Unrepeated,
     /// Most of the work was not done in time, or was inconclusive.
     Incomplete,
     /// The operator shows no work, no longer does that of a replay, or its state cannot be compared with a new cluster.
     MissingWork,
+    /// An undisturbed step destroys data, which it may be meant to do.
+    Destructive,
+    /// A value may be derived from a generated one, in a way that cannot be checked.
+    Unverified,
 }
 
 /// The result of the generated edits of a field. If a field has several edits, the last variant counts.

@@ -1,15 +1,17 @@
 //! Follows the store of a run, and records the author of each change.
 
-use super::Rejection;
+use super::{Rejection, secrets};
+use crate::checks::Strictness;
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
-use crate::state::{Change, Checkpoint, Id, Object, Rules, differing, is_lock, items, mentions_volume, text};
+use crate::state::{Change, Checkpoint, Id, Object, Rules, Symbols, differing, is_lock, items, mentions_volume, text};
 use apiserver::registry::Stored;
 use bytes::Bytes;
 use confidential::Redactor;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 use store::{Event, Key, Range, Revision, Store, Watch, WatchError};
 
 /// The objects of a cluster and their history. Objects from the server's start-up appear once they change.
@@ -17,6 +19,10 @@ pub(crate) struct Journal {
     watch: Watch,
     rules: Rules,
     objects: BTreeMap<Key, Arc<Object>>,
+    /// The values that the cluster has allocated.
+    symbols: Symbols,
+    /// The whole objects in which checkpoints replace those values.
+    originals: BTreeMap<Key, Value>,
     /// The UIDs of deleted objects.
     gone: BTreeSet<String>,
     /// The UIDs of objects that were created for deleted owners. Any cache causes them, and they are collected at once.
@@ -129,6 +135,10 @@ pub(crate) struct Activity {
     pub unresolved: BTreeSet<Rejection>,
     /// The names of the resources whose reconciliation kept failing when the step ended.
     pub failing: BTreeSet<String>,
+    /// How long the last state of the step has lasted.
+    pub rest: Duration,
+    /// The revision of a state that has changed again although it had lasted for `--settle`.
+    pub settled_at: Option<Revision>,
 }
 
 impl Activity {
@@ -140,8 +150,23 @@ impl Activity {
 impl Journal {
     pub async fn open(store: &dyn Store, rules: Rules, monitor: Monitor) -> Result<Journal, WatchError> {
         let watch = store.watch(&Range::prefix("/registry/"), store.revision()).await?;
-        let (objects, gone, stillborn, recent, commits, locks, secrets, remarks) = Default::default();
-        Ok(Journal { watch, rules, objects, gone, stillborn, recent, commits, locks, secrets, monitor, remarks })
+        let symbols = Symbols::new(rules.literals.clone());
+        let (objects, originals, gone, stillborn, recent, commits, locks, secrets, remarks) = Default::default();
+        Ok(Journal {
+            watch,
+            rules,
+            objects,
+            symbols,
+            originals,
+            gone,
+            stillborn,
+            recent,
+            commits,
+            locks,
+            secrets,
+            monitor,
+            remarks,
+        })
     }
 
     /// Reads the writes since the last call. An error is permanent.
@@ -176,13 +201,33 @@ impl Journal {
     }
 
     pub fn checkpoint(&self) -> Checkpoint {
-        Checkpoint { objects: self.objects().cloned().collect(), ..self.recent.clone() }
+        Checkpoint { objects: self.resolved_objects(), ..self.recent.clone() }
     }
 
     /// Returns the checkpoint, and starts the next one.
     pub fn take_checkpoint(&mut self) -> Checkpoint {
         let next = Checkpoint { volume_warnings: self.recent.volume_warnings.clone(), ..Checkpoint::default() };
-        Checkpoint { objects: self.objects().cloned().collect(), ..std::mem::replace(&mut self.recent, next) }
+        Checkpoint { objects: self.resolved_objects(), ..std::mem::replace(&mut self.recent, next) }
+    }
+
+    /// Returns the compared objects, with symbols in the place of allocated values.
+    fn resolved_objects(&self) -> Vec<Arc<Object>> {
+        let resolve = |key: &Key, object: &Object| {
+            let Object { fields, exact, .. } = self.rules.reduce(self.symbols.resolve(self.originals.get(key)?)?)?;
+            Some(Arc::new(Object { fields, exact, ..object.clone() }))
+        };
+        let compared = self.objects.iter().filter(|(_, object)| !object.is_derived);
+        compared.map(|(key, object)| resolve(key, object).unwrap_or_else(|| object.clone())).collect()
+    }
+
+    /// Records the values that the cluster has allocated to an object, and keeps the object if it may quote others.
+    fn note_allocations(&mut self, event: &Event, value: &Value) {
+        self.symbols.note(value, event.value.is_some());
+        if event.value.is_none() {
+            self.originals.remove(&event.key);
+        } else if self.rules.strictness == Strictness::Strict && value["kind"] != "CustomResourceDefinition" {
+            self.originals.insert(event.key.clone(), value.clone());
+        }
     }
 
     /// Records that the operator has stopped Pods of a workload.
@@ -228,11 +273,10 @@ impl Journal {
         if event.value.is_none() {
             self.gone.insert(text(&value["metadata"]["uid"]).to_owned());
         }
-        if value["kind"] == "Secret"
-            && let Ok(secret) = object::json::parse(value.to_string().as_bytes())
-        {
-            self.secrets.note_secrets(&secret);
+        if value["kind"] == "Secret" {
+            secrets::note(&mut self.secrets, &value);
         }
+        self.note_allocations(event, &value);
         let versions = [&event.previous, &event.value].map(|stored| Stored::read(stored.clone()?));
         let json = versions.each_ref().map(|stored| stored.as_ref().map(Stored::json));
         self.monitor.commit(&event.key, &Id::of(&value).to_string(), json, &self.secrets);

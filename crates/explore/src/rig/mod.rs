@@ -8,6 +8,7 @@ mod log;
 mod process;
 mod products;
 mod rejections;
+mod secrets;
 mod user;
 mod webhooks;
 

@@ -153,23 +153,25 @@ impl History<'_> {
             Some(symptom) if symptom.is_rejected_step() && completed > edit_step => {
                 self.search.outcome.lock().hints.insert(format!("`{}` cannot be reverted", actions[edit_step - 1]));
             }
-            Some(symptom) => return Ok((self.judge_failure(&actions[..completed], symptom)?, 0)),
+            Some(symptom) => return Ok((self.judge_failure(&actions[..completed], run, symptom)?, 0)),
             None => {}
         }
         let has_effect =
             inputs::has_effect(&actions[edit_step - 1], &run.checkpoints[edit_step - 1], &run.checkpoints[edit_step]);
         let mut coverage = if has_effect { Coverage::Applied } else { Coverage::NoEffect };
         let mut right_steps = 0;
+        let baseline = reference::guide(&self.given.runs.read_recursive(), None).baseline;
         for step in edit_step..completed {
             let shared = run.activities.get(step - 1);
             self.search.note_rejections(&actions[..step], &run.activities[step].unresolved, shared);
+            self.search.note_destruction(&actions[..step], run, &baseline);
             // The revert is compared with the states of the references, which costs no further run.
             if step == edit_step && self.is_late() {
                 return Ok((Coverage::Untried, 0));
             }
             match self.compare(&actions[..step], run, SAMPLES)? {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
-                    Some(symptom) if self.confirm(&actions[..step], symptom)? => {
+                    Some(symptom) if self.confirm(&actions[..step], run, symptom)? => {
                         return Ok((Coverage::Finding, right_steps));
                     }
                     Some(_) => coverage = Coverage::Inconclusive,
@@ -184,7 +186,7 @@ impl History<'_> {
                         Some(symptom) => {
                             let mut direct = actions[..edit_step - 1].to_vec();
                             direct[case.sample] = actions[step - 1].clone();
-                            return Ok((self.judge_failure(&direct, symptom)?, 0));
+                            return Ok((self.judge_failure(&direct, run, symptom)?, 0));
                         }
                         // The revert must still repair what the edit has broken.
                         None => {
@@ -199,8 +201,8 @@ impl History<'_> {
         Ok((coverage, right_steps))
     }
 
-    fn judge_failure(&self, actions: &[Action], symptom: &Symptom) -> Result<Coverage, Error> {
-        Ok(if self.confirm(actions, symptom)? { Coverage::Finding } else { Coverage::Inconclusive })
+    fn judge_failure(&self, actions: &[Action], run: &Recording, symptom: &Symptom) -> Result<Coverage, Error> {
+        Ok(if self.confirm(actions, run, symptom)? { Coverage::Finding } else { Coverage::Inconclusive })
     }
 
     fn cover(&self, candidate: &Candidate, coverage: Coverage) {

@@ -1,13 +1,14 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
-use super::{REFERENCES, Search};
-use crate::evidence::{failing, halted, has_unready_pods, kept_templates, never_ready, problems};
+use super::{ATTEMPTS, REFERENCES, Search};
+use crate::evidence::{failing, halted, never_ready, problems};
 use crate::inputs::{self, Differences};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Checkpoint, Losses, Object, Symptom, is_within};
+use crate::workloads::{has_unready_pods, kept_templates};
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
 use parking_lot::Mutex;
@@ -48,8 +49,12 @@ impl Fresh {
 
     /// Returns how a state differs from these clusters, if they can be compared.
     fn differences(&self, state: &Checkpoint) -> Option<Vec<Symptom>> {
+        Some(self.baseline()?.differences(state))
+    }
+
+    fn baseline(&self) -> Option<Baseline> {
         let is_usable = self.failure.is_none() && self.states.len() >= SAMPLES;
-        is_usable.then(|| Baseline::new(&self.states.chunks(1).collect::<Vec<_>>(), None).differences(state))
+        is_usable.then(|| Baseline::new(&self.states.chunks(1).collect::<Vec<_>>(), None))
     }
 }
 
@@ -133,7 +138,7 @@ impl<'a> History<'a> {
             match self.compare(actions, &runs[0], if is_enabled { SAMPLES } else { 0 })? {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
                     Some(symptom) if !is_enabled => warn(symptom, "which --oracle history reports"),
-                    Some(symptom) if self.confirm(actions, symptom)? => return Ok(Some(actions.len())),
+                    Some(symptom) if self.confirm(actions, &runs[0], symptom)? => return Ok(Some(actions.len())),
                     None if !search.checks.oracles.is_empty() => self.hint(actions, &runs[0], &tolerated),
                     _ => {}
                 },
@@ -164,6 +169,9 @@ impl<'a> History<'a> {
             if sample.symptoms.is_empty() && self.works(&sample) {
                 fresh.states.extend(sample.checkpoints.pop());
                 fresh.secrets = sample.secrets;
+                if let Some(baseline) = fresh.baseline() {
+                    self.search.note_races(&baseline, &format!(" after `{}`", Sequence::describe(&steps)));
+                }
             } else {
                 fresh.failure = Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved });
             }
@@ -209,7 +217,9 @@ impl<'a> History<'a> {
         let earlier = &run.checkpoints[..actions.len()];
         let (kept, differences): (Vec<_>, Vec<_>) = differences.into_iter().partition(|difference| {
             let is_halted = fresh.states.iter().all(|state| is_kept_by_halted_owner(difference, earlier, state));
-            (is_halted && !has_new_problem) || removals.iter().any(|left| inputs::outlives_removal(difference, left))
+            let is_retained = removals.iter().any(|left| inputs::outlives_removal(difference, left))
+                && !difference.object().is_some_and(|object| inputs::is_leaked(object, actions, &run.checkpoints));
+            (is_halted && !has_new_problem) || is_retained
         });
         let Differences { wrong, mut tolerated } = inputs::classify(actions, state, differences);
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
@@ -272,13 +282,18 @@ impl<'a> History<'a> {
             let deletion = Symptom::Deleted { object: claim.stable_id() };
             hints.extend(is_new(&&deletion).then(|| format!("after `{steps}`, {deletion} with its data")));
         }
-        for (secret, path) in reference::losses_in(run, step).iter().flat_map(Losses::overwritten) {
-            let field = &path[1..];
-            if let Some((name, _)) =
-                random.iter().find(|(name, key)| name.stands_for(secret) && key.as_deref() == Some(field))
+        for object in after.deleted.iter().filter(|old| !old.has_content() && old.id.builtin_kind() != "Job") {
+            if after.created.iter().any(|new| new.id == object.id)
+                && before.objects.iter().any(|it| it.uid == object.uid)
             {
-                let change = Symptom::Regenerated { object: name.clone(), field: field.to_owned() };
-                hints.extend(is_new(&&change).then(|| format!("after `{steps}`, {change}, which had a generated one")));
+                let deletion = Symptom::Deleted { object: object.id.clone() };
+                hints.extend(is_new(&&deletion).then(|| format!("after `{steps}`, {deletion} and created again")));
+            }
+        }
+        for (secret, path) in reference::losses_in(run, step).iter().flat_map(Losses::overwritten) {
+            for old in before.objects.iter().filter(|old| old.id == *secret && old.exact.is_certificate(path)) {
+                let change = Symptom::Regenerated { object: old.stable_id(), field: path[1..].to_owned() };
+                hints.extend(is_new(&&change).then(|| format!("after `{steps}`, {change}, which is a certificate")));
             }
         }
         if actions[..step - 1].iter().all(|earlier| earlier.edit.is_none())
@@ -288,15 +303,22 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Reports a symptom of the last of some steps if it repeats, with the fewest steps that show it.
-    pub fn confirm(&self, actions: &[Action], symptom: &Symptom) -> Result<bool, Error> {
+    /// Reports a symptom that `first` has after the last of some steps if it repeats, with the fewest steps that show it.
+    pub fn confirm(&self, actions: &[Action], first: &Recording, symptom: &Symptom) -> Result<bool, Error> {
         let search = self.search;
-        if self.add_to_finding(actions, symptom) {
+        if self.add_to_finding(actions, first, symptom) {
             return Ok(true);
         }
         let circumstance = format!("after `{}`", Sequence::describe(actions));
-        let Some(mut run) = search.confirming(symptom, &circumstance, self.repeat(actions, symptom))? else {
-            search.unrepeated(symptom, &circumstance);
+        let repeated = (0..ATTEMPTS).find_map(|_| self.repeat(actions, symptom).transpose()).transpose();
+        let Some(mut run) = search.confirming(symptom, &circumstance, repeated)? else {
+            // The further cluster may show that the first ones agreed by chance.
+            let is_refuted = symptom.object().is_some()
+                && first.checkpoints.len() > actions.len()
+                && matches!(self.compare(actions, first, SAMPLES)?, Comparison::Compared { wrong, .. } if wrong.is_empty());
+            if !is_refuted {
+                search.unrepeated(symptom, &circumstance);
+            }
             return Ok(false);
         };
         let (mut actions, mut index) = (actions.to_vec(), 0);
@@ -310,7 +332,7 @@ impl<'a> History<'a> {
                 Err(error) => return Err(error),
             }
         }
-        if !self.add_to_finding(&actions, symptom) {
+        if !self.add_to_finding(&actions, &run, symptom) {
             let mut replay = search.replay_without_fault(&actions, &run);
             replay.checks.oracles.insert(Oracle::History);
             search.outcome.lock().report.findings.push(Finding::new(replay, run));
@@ -343,7 +365,8 @@ impl<'a> History<'a> {
         if is_difference && !symptom.is_final() && !inputs::has_history(actions) {
             return Ok(None);
         }
-        let mut run = self.search.runner.run_patiently(actions, &self.given.guide_of_prefix(actions))?;
+        let mut run =
+            self.search.runner.run_patiently(actions, Some(&self.given.guide_of_prefix(actions)), actions.len())?;
         if is_difference
             && run.symptoms.is_empty()
             && let Comparison::Compared { wrong, .. } = self.compare(actions, &run, REFERENCES)?
@@ -356,15 +379,17 @@ impl<'a> History<'a> {
         Ok(run.symptoms.iter().any(|it| it.is_same_harm(symptom)).then_some(run))
     }
 
-    /// Adds the steps to the finding that has the same symptom, and returns whether there is one.
-    fn add_to_finding(&self, actions: &[Action], symptom: &Symptom) -> bool {
+    /// Adds the steps of a run to the finding that has the same cause, and returns whether there is one.
+    fn add_to_finding(&self, actions: &[Action], run: &Recording, symptom: &Symptom) -> bool {
         let mut outcome = self.search.outcome.lock();
         let mut findings = outcome.report.findings.iter_mut();
         // An exit names no object, so only the edited field shows whether it has the same cause. An exit that needs no
         // edit explains every other one.
         let is_exit = matches!(symptom, Symptom::Exited { .. });
+        let skipped = run.skipped_update(actions.len(), symptom);
         let finding = findings.find(|finding| {
-            finding.symptoms.first().is_some_and(|first| first.is_same_harm(symptom))
+            let is_same_update = skipped.is_some() && skipped == finding.skipped_update();
+            (is_same_update || finding.symptoms.first().is_some_and(|first| first.is_same_harm(symptom)))
                 && (!is_exit || finding.replay.edits.is_empty() || finding.replay.edits_same_fields(actions))
         });
         finding.map(|it| it.also_if.push(format!("the steps are `{}`", Sequence::describe(actions)))).is_some()

@@ -6,14 +6,17 @@ use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
 use crate::reference::{self, Reference};
 use crate::report::{self, PODS, fails_without_crd, missing_crds, obstacle, rejections, remedies};
-use crate::rig::{Activity, Rejection};
+use crate::rig::{Activity, Rejection, Write};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Checkpoint, Symptom};
+use crate::state::{Baseline, Change, Checkpoint, Id, Symptom};
 use crate::verdict::missing_work;
-use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan};
+use crate::{ExtraFault, Limit, Oracle, Replay, Scope, destruction, inputs, plan, workloads};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
+
+/// The number of writes without an effect from which a step has an endless loop, and not only polling.
+const MAX_IDLE_WRITES: usize = 200;
 
 impl Search<'_> {
     /// Returns whether a difference between `actual` and the `expected` states proves nothing, because a resource is
@@ -40,20 +43,13 @@ impl Search<'_> {
         let runs = reference.runs.read();
         let is_given = reference.sequence.first_new == 0;
         let is_declared = is_given || reference.sequence.adds_sample;
-        let states = Vec::from_iter(runs.iter().map(|run| run.checkpoints.as_slice()));
         let is_strict = self.runner.rules.strictness == Strictness::Strict;
-        for (id, field) in reference::guide(&runs, None).baseline.masked() {
-            match field {
-                Some(field) if is_strict && evidence::is_racing(&states, &id, &field) => self.doubt(
-                    Some(Limit::Unstable),
-                    format!("the undisturbed runs disagree on {field} of {id}, which may be a race"),
-                ),
-                Some(field) => _ = self.outcome.lock().report.masked.insert(id.pattern(Some(&field))),
-                None => self.doubt(
-                    Some(Limit::Unstable),
-                    format!("the undisturbed runs disagree on the number of {id}, which may be a race"),
-                ),
-            }
+        let baseline = reference::guide(&runs, None).baseline;
+        self.note_variation(&baseline);
+        for step in reference.sequence.first_new.max(1)..=reference.sequence.actions.len() {
+            let actions = &reference.sequence.actions[..step];
+            runs.iter().for_each(|run| self.note_destruction(actions, run, &baseline));
+            self.note_timing(&actions[step - 1], &runs[0].activities[step]);
         }
         // A loss in one reference would excuse the same loss after any fault.
         let losses: Vec<_> = runs.iter().map(reference::recreated_data).collect();
@@ -145,6 +141,64 @@ impl Search<'_> {
         }
     }
 
+    /// Records the fields on which the references disagree, and the doubts that follow from them.
+    fn note_variation(&self, baseline: &Baseline) {
+        let races = self.note_races(baseline, "");
+        for (id, field) in baseline.masked() {
+            match field {
+                Some(field) if races.contains(&(id.clone(), field.clone())) => {}
+                Some(field) => _ = self.outcome.lock().report.masked.insert(id.pattern(Some(&field))),
+                None => self.doubt(
+                    Some(Limit::Unstable),
+                    format!("the undisturbed runs disagree on the number of {id}, which may be a race"),
+                ),
+            }
+        }
+        for (id, field) in baseline.unverified().into_iter().filter(|_| !self.checks.oracles.is_empty()) {
+            let message =
+                format!("{field} of {id} looks like the hash of a generated value, but cannot be compared with it");
+            self.doubt(Some(Limit::Unverified), message);
+        }
+    }
+
+    /// Records a doubt for each field that varies without being generated, and returns those fields.
+    pub(super) fn note_races(&self, baseline: &Baseline, circumstance: &str) -> BTreeSet<(Id, String)> {
+        let is_strict = self.runner.rules.strictness == Strictness::Strict;
+        let races = if is_strict { baseline.races() } else { BTreeSet::new() };
+        for (id, field) in &races {
+            let message =
+                format!("the undisturbed runs disagree on {field} of {id}{circumstance}, which may be a race");
+            self.doubt(Some(Limit::Unstable), message);
+        }
+        races
+    }
+
+    /// Records a doubt for each loss of data in the last of some undisturbed steps, with the first steps that show it.
+    pub(super) fn note_destruction(&self, actions: &[Action], run: &Recording, baseline: &Baseline) {
+        if !self.checks.oracles.contains(&Oracle::History) {
+            return;
+        }
+        for loss in destruction::unrequested(actions, run, baseline) {
+            let start = format!("data may be lost without any fault: {loss} after ");
+            if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
+                self.doubt(Some(Limit::Destructive), format!("{start}`{}`", Sequence::describe(actions)));
+            }
+        }
+    }
+
+    /// Records that the operator has resumed its work after a step had settled, or that it never rests.
+    fn note_timing(&self, action: &Action, activity: &Activity) {
+        let is_late = |write: &&Write| activity.settled_at.is_some_and(|settled| write.revision > settled);
+        if let Some(Write { id, .. }) = activity.writes.iter().filter(is_late).find(|it| it.change == Change::Work) {
+            let message = format!("the operator changed {id} after `{action}` had settled; raise --settle");
+            self.doubt(Some(Limit::Incomplete), message);
+        }
+        if activity.attempts > activity.writes.len() + MAX_IDLE_WRITES {
+            let hint = "the operator keeps writing at most a new time, so its own updates may trigger it";
+            self.outcome.lock().hints.insert(hint.to_owned());
+        }
+    }
+
     /// Returns whether a pass needs the Pods of the operator's workloads to start.
     fn needs_pods(&self) -> bool {
         self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods
@@ -152,7 +206,7 @@ impl Search<'_> {
 
     /// Records a doubt for each workload of the operator whose Pods do not start, although no resource reports that.
     fn note_stalled_workloads(&self, run: &Recording) {
-        for id in evidence::stalled(&run.checkpoints).into_iter().filter(|id| self.needs_pods() && run.has_written(id))
+        for id in workloads::stalled(&run.checkpoints).into_iter().filter(|id| self.needs_pods() && run.has_written(id))
         {
             let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
             self.doubt(Some(Limit::NeverReady), format!("{id} is left without a ready Pod; {remedy}"));
@@ -161,14 +215,14 @@ impl Search<'_> {
 
     /// Records a doubt for each workload of the operator whose Pods would not start on a real node.
     pub(super) fn note_missing_references(&self, run: &Recording) {
-        for (workload, need) in evidence::missing_references(&run.checkpoints) {
+        for (workload, need) in workloads::missing_references(&run.checkpoints) {
             let (needed, key) = &need;
             if !run.has_written(workload) || self.runner.rules.ignore.iter().any(|ignore| ignore.selects(needed)) {
                 continue;
             }
             let key = key.as_ref().map(|key| format!("the key {key} of ")).unwrap_or_default();
             let message = format!("{workload} needs {key}{needed}, which is absent, so real Pods would not start");
-            if self.needs_pods() && !evidence::is_left_to_others(&need, &run.checkpoints) {
+            if self.needs_pods() && !workloads::is_left_to_others(&need, &run.checkpoints) {
                 self.doubt(Some(Limit::NeverReady), format!("{message}; create it, or pass it with --setup"));
             } else {
                 self.outcome.lock().hints.insert(message);

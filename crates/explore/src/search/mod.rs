@@ -5,7 +5,7 @@ mod history;
 mod limits;
 
 use crate::checks::Strictness;
-use crate::evidence::never_ready;
+use crate::evidence::{is_setback, never_ready};
 use crate::inputs;
 use crate::invariant::Invariant;
 use crate::perturbation::{Fault, Perturbation};
@@ -131,6 +131,10 @@ pub fn investigate(
         strictness: checks.strictness(recorded),
         ..Rules::default()
     };
+    if rules.strictness == Strictness::Lenient && recorded.is_none() {
+        let hint = "these flags take the undisturbed runs to be right; add --thorough to check them too";
+        outcome.hints.insert(hint.to_owned());
+    }
     let runner = Runner {
         rules: rules.with_literals(&inputs::text(&setup)).with_literals(&inputs::text(&actions)),
         environment,
@@ -370,6 +374,10 @@ impl Search<'_> {
     /// that it shares with the `given` reference end as soon as their state is reached.
     fn record(&self, sequence: &Sequence, given: Option<&Reference>) -> Result<Vec<Recording>, Error> {
         let mut runs: Vec<Recording> = Vec::new();
+        // The first run watches the last manifest for longer, to show that no timer follows and what a restart must not do.
+        let last_manifest = sequence.actions.iter().rposition(|action| matches!(action.step, Step::Apply(_)));
+        let is_watched = given.is_none() && self.checks.oracles.contains(&Oracle::Restart);
+        let watched = last_manifest.filter(|_| is_watched).map(|index| index + 1);
         let failures = |runs: &[Recording]| runs.iter().filter(|run| !run.symptoms.is_empty()).count();
         while runs.len() < REFERENCES && failures(&runs) < ATTEMPTS {
             let guide = (!runs.is_empty() && failures(&runs) == 0).then(|| reference::guide(&runs, None));
@@ -378,7 +386,10 @@ impl Search<'_> {
             let mut batch = self.in_parallel(&delays, |delay| {
                 // Runs that start in the same second would agree on values that are derived from the time.
                 thread::sleep(Duration::from_millis(delay * 550));
-                let mut run = self.runner.run(&sequence.actions, guide.as_ref(), None)?;
+                let mut run = match watched.filter(|_| runs.is_empty() && *delay == 0) {
+                    Some(step) => self.runner.run_patiently(&sequence.actions, guide.as_ref(), step)?,
+                    None => self.runner.run(&sequence.actions, guide.as_ref(), None)?,
+                };
                 let stuck = stuck_deletions(&run);
                 if !stuck.is_empty() && run.symptoms.iter().all(Symptom::is_rejected_step) {
                     run.symptoms = stuck;
@@ -551,7 +562,11 @@ impl Search<'_> {
             let repeated = (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose();
             if self.confirming(&symptom, &circumstance, repeated)?.is_none() {
                 let gravest = run.symptoms.iter().find(|other| other.is_grave()).unwrap_or(&symptom);
-                self.unrepeated(gravest, &circumstance);
+                if reference.has_agreed_by_chance(gravest) {
+                    self.warn(format!("this occurred, but the undisturbed runs vary too: {gravest} {circumstance}"));
+                } else {
+                    self.unrepeated(gravest, &circumstance);
+                }
                 return Ok(true);
             }
         }
@@ -647,7 +662,9 @@ impl Search<'_> {
     /// Reports a symptom that is not confirmed.
     fn unrepeated(&self, symptom: &Symptom, circumstance: &str) {
         let message = format!("this occurred, but was not confirmed: {symptom} {circumstance}");
-        if symptom.is_grave() { self.doubt(Some(Limit::Unrepeated), message) } else { self.warn(message) }
+        let is_strict = self.runner.rules.strictness == Strictness::Strict;
+        let is_serious = symptom.is_grave() || is_strict && (!symptom.is_in_status() || is_setback(symptom));
+        if is_serious { self.doubt(Some(Limit::Unrepeated), message) } else { self.warn(message) }
     }
 }
 

@@ -1,12 +1,12 @@
 //! Evaluates a run against several reference runs. Only the values on which the references agree are required.
 
-use super::copies::mismatched_copies;
+use super::copies::Links;
 use super::generated::{Generated, misrendered};
 use super::loss::Losses;
 use super::names::Names;
 use super::skipped::Work;
+use super::variation::Variation;
 use super::view::{View, count, shown};
-use super::wording::misworded;
 use super::{Fields, Id, ORDER, Object, Symptom, differing, is_bookkeeping, is_within, text};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -276,6 +276,7 @@ impl Baseline {
             }
         }
         symptoms.sort();
+        symptoms.dedup();
         symptoms
     }
 
@@ -291,6 +292,27 @@ impl Baseline {
             }
         }
         masked
+    }
+
+    /// Returns the fields on which the references disagree, although their values are not generated.
+    pub fn races(&self) -> BTreeSet<(Id, String)> {
+        (0..self.runs[0].len()).flat_map(|step| Variation(&self.after(&(step..step + 1))).races()).collect()
+    }
+
+    /// Returns the fields with a digest that may stand for a password, and that cannot be compared with it.
+    pub fn unverified(&self) -> BTreeSet<(Id, String)> {
+        (0..self.runs[0].len()).flat_map(|step| Links::learn(&self.after(&(step..step + 1))).unverified()).collect()
+    }
+
+    /// Finds the generated values that a step has replaced, except for those of the objects that the user `has_changed`.
+    pub fn replaced(
+        &self,
+        before: &Checkpoint,
+        after: &Checkpoint,
+        has_changed: impl Fn(&Id) -> bool,
+    ) -> BTreeSet<Symptom> {
+        let [before, after] = [before, after].map(|state| View::new(state, &self.names));
+        self.generated().replaced(&before, &after, |id| before.objects.get(id).is_some_and(|it| has_changed(&it.id)))
     }
 
     fn after(&self, steps: &Range<usize>) -> Vec<&View> {
@@ -310,8 +332,8 @@ fn configuration(fields: &Fields) -> Vec<(&String, &Value)> {
 fn may_be_chance(symptom: &Symptom, actual: &View, expected: &[&View]) -> bool {
     match symptom {
         Symptom::Mismatch { other, .. } => other.builtin_kind() != "Secret",
-        Symptom::Field { .. } => {
-            misworded(actual, expected).contains(symptom) && !misrendered(actual, expected).contains(symptom)
+        Symptom::Field { actual: value, .. } if value.as_deref() != Some("\"\"") => {
+            Variation(expected).malformed(actual).contains(symptom) && !misrendered(actual, expected).contains(symptom)
         }
         _ => false,
     }
@@ -320,12 +342,12 @@ fn may_be_chance(symptom: &Symptom, actual: &View, expected: &[&View]) -> bool {
 /// Returns how a state differs from those of the references. Every oracle compares states here.
 fn compare_states(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let mut symptoms = misrendered(actual, expected);
-    for symptom in misworded(actual, expected) {
+    for symptom in Variation(expected).malformed(actual) {
         if !symptoms.iter().any(|known| known.is_same_harm(&symptom)) {
             symptoms.push(symptom);
         }
     }
-    symptoms.extend(mismatched_copies(actual, expected));
+    symptoms.extend(Links::learn(expected).broken(actual));
     for (object, count, expected) in outliers(actual, expected, |view| &view.counts) {
         symptoms.push(match actual.get(&object, Object::DELETION).and(actual.get(&object, ".metadata.finalizers")) {
             Some(finalizers) if expected == 0 => Symptom::Stuck { object, finalizers: text(finalizers).to_owned() },
@@ -333,8 +355,9 @@ fn compare_states(actual: &View, expected: &[&View]) -> Vec<Symptom> {
         });
     }
     for (id, fields) in &actual.fields {
-        let peers = expected.iter().filter(|view| view.counts.get(id) == actual.counts.get(id));
-        let peers: Vec<&Fields> = peers.filter_map(|view| view.fields.get(id)).collect();
+        let views =
+            Vec::from_iter(expected.iter().copied().filter(|view| view.counts.get(id) == actual.counts.get(id)));
+        let peers: Vec<&Fields> = views.iter().filter_map(|view| view.fields.get(id)).collect();
         // One of several references cannot show which of its fields are random.
         let Some(first) = peers.first().filter(|_| peers.len() > 1 || expected.len() == 1) else { continue };
         for (path, actual, expected) in differing(fields, first) {
@@ -344,20 +367,13 @@ fn compare_states(actual: &View, expected: &[&View]) -> Vec<Symptom> {
                 None => peers.iter().all(|peer| peer.contains_key(path)),
                 Some(_) => peers.iter().all(|peer| peer.get(path) == expected),
             };
-            if is_required && !(expected.is_none() && has_random_key(path, &peers)) {
+            if is_required && !(expected.is_none() && Variation(&views).has_generated_key(id, path)) {
                 let [actual, expected] = [actual, expected].map(|value| value.map(Value::to_string));
                 symptoms.push(Symptom::Field { object: id.clone(), field: shown(path), actual, expected });
             }
         }
     }
     symptoms
-}
-
-/// Returns whether each reference has a path of its own that differs from `path` in one key.
-fn has_random_key(path: &str, peers: &[&Fields]) -> bool {
-    let is_similar = |other: &str| path.split('.').zip(other.split('.')).filter(|(a, b)| a != b).count() == 1;
-    let is_unique = |other: &str| peers.iter().filter(|peer| peer.contains_key(other)).count() == 1;
-    peers.len() > 1 && peers.iter().all(|peer| peer.keys().any(|other| is_unique(other) && is_similar(other)))
 }
 
 /// Returns the counts that are outside the range of the references, each with the nearest count within it.

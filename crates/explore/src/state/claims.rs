@@ -11,6 +11,14 @@ pub(crate) fn mentions_volume(text: &str) -> bool {
     VOLUME_WORDS.iter().any(|word| text.contains(word))
 }
 
+impl Object {
+    /// Returns whether it is a claim that is created without a volume or a source of data.
+    pub fn is_empty_claim(&self) -> bool {
+        let origins = [".spec.volumeName", ".spec.dataSource.name", ".spec.dataSourceRef.name"];
+        self.id.builtin_kind() == "PersistentVolumeClaim" && origins.iter().all(|path| self.text_at(path).is_empty())
+    }
+}
+
 impl Checkpoint {
     /// Returns whether a StatefulSet creates a claim from one of its templates.
     pub fn has_template_of(&self, claim: &Id) -> bool {

@@ -1,60 +1,133 @@
-//! Checks that the copies of a generated value agree with each other.
+//! Checks that whatever is derived from a generated value still agrees with it.
 
-use super::exact::{MIN_QUOTE, quotes};
 use super::loss::is_secret_value;
+use super::relation::Relation;
+use super::variation::{Part, Variation};
 use super::view::{View, shown};
 use super::{Id, Symptom, is_bookkeeping, is_within};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Finds the random values that two fields share in every reference, but not in this run. One may be a part of the
-/// other, as a password is of a URL.
-pub(super) fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
-    // A status may describe an earlier attempt.
-    let elsewhere = actual.values().filter(|(id, path, _)| !is_secret_value(id, path) && !is_within(path, ".status"));
+/// A value that differs in every run, and from which others may be derived.
+enum Source<'a> {
+    Field(&'a Id, &'a str),
+    Part(Part<'a>),
+}
+
+impl<'a> Source<'a> {
+    fn field(&self) -> (&'a Id, &'a str) {
+        match self {
+            Source::Field(id, path) => (id, path),
+            Source::Part(part) => (part.id, part.path),
+        }
+    }
+
+    fn value(&self, view: &View) -> Option<Vec<u8>> {
+        match self {
+            Source::Field(id, path) => view.exact(id, path).map(<[u8]>::to_vec),
+            Source::Part(part) => part.content(view).map(String::into_bytes),
+        }
+    }
+}
+
+/// The relations between fields that hold in every reference.
+pub(super) struct Links<'a> {
+    expected: &'a [&'a View],
+    sources: Vec<Source<'a>>,
+    /// The object and the path of each derived field, its relation, and the index of its source.
+    links: Vec<(&'a Id, &'a str, Relation, usize)>,
+}
+
+impl<'a> Links<'a> {
+    pub fn learn(expected: &'a [&'a View]) -> Links<'a> {
+        let (values, sources): (Vec<_>, Vec<_>) = sources(expected).into_iter().unzip();
+        let mut links = Vec::new();
+        for (id, path, _) in expected.first().into_iter().flat_map(|view| view.values()) {
+            let texts: Option<Vec<&[u8]>> = expected.iter().map(|view| view.exact(id, path)).collect();
+            let Some(texts) = texts.filter(|texts| is_random(texts) && !is_narrative(path, texts[0])) else { continue };
+            for (index, source) in sources.iter().enumerate().filter(|(_, source)| source.field() != (id, path)) {
+                let (other, origin) = source.field();
+                // Metadata may name the process or the reconciliation that has written its object.
+                if is_within(path, ".metadata") && !is_secret_value(other, origin) {
+                    continue;
+                }
+                let holds = |relation: &Relation| {
+                    texts.iter().zip(&values[index]).all(|(text, value)| relation.holds(text, value) == Some(true))
+                };
+                links.extend(Relation::ALL.into_iter().find(holds).map(|relation| (id, path, relation, index)));
+            }
+        }
+        Links { expected, sources, links }
+    }
+
+    /// Finds the fields of a run that have lost their relation to another one.
+    pub fn broken(&self, actual: &View) -> Vec<Symptom> {
+        let mut symptoms = unequal_secrets(actual, self.expected);
+        for &(id, path, relation, index) in &self.links {
+            let holds = || relation.holds(actual.exact(id, path)?, &self.sources[index].value(actual)?);
+            if holds() == Some(false) {
+                let other = self.sources[index].field().0.clone();
+                symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other });
+            }
+        }
+        symptoms
+    }
+
+    /// Returns the digests in data that may stand for a generated value of a Secret, but that no known relation verifies.
+    pub fn unverified(&self) -> BTreeSet<(Id, String)> {
+        let (digests, values): (Vec<_>, Vec<_>) =
+            Variation(self.expected).parts().into_iter().partition(Part::is_digest);
+        let is_verified = |part: &Part<'_>| {
+            self.links
+                .iter()
+                .any(|&(id, path, relation, _)| (id, path) == (part.id, part.path) && relation != Relation::Quote)
+        };
+        let has_password = values.iter().any(|part| is_secret_value(part.id, part.path));
+        let unverified =
+            digests.iter().filter(|part| has_password && is_within(part.path, ".data") && !is_verified(part));
+        unverified.map(|part| (part.id.clone(), shown(part.path))).collect()
+    }
+}
+
+/// Returns the sources, by their values in the references. The first field with a value is its source, so Secrets take
+/// precedence.
+fn sources<'a>(expected: &'a [&'a View]) -> BTreeMap<Vec<Vec<u8>>, Source<'a>> {
+    let Some(first) = expected.first() else { return BTreeMap::new() };
+    let mut parts = Variation(expected).parts();
+    parts.retain(|part| !is_bookkeeping(part.path));
+    parts.sort_by_key(|part| !is_secret_value(part.id, part.path));
+    let secrets = first.secret_values().map(|(id, path, _)| Source::Field(id, path));
+    let services = first.objects.keys().filter(|id| id.builtin_kind() == "Service");
+    let addresses = services.map(|id| Source::Field(id, ".spec.clusterIP"));
+    let mut sources = BTreeMap::new();
+    for source in secrets.chain(addresses).chain(parts.into_iter().map(Source::Part)) {
+        let values: Option<Vec<_>> = expected.iter().map(|view| source.value(view)).collect();
+        if let Some(values) = values.filter(|values| is_random(values)) {
+            sources.entry(values).or_insert(source);
+        }
+    }
+    sources
+}
+
+/// Finds the random values of Secrets that are equal in every reference, but not in this run. They may be short.
+fn unequal_secrets(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     let mut originals = BTreeMap::new();
-    let mut texts = Vec::new();
     let mut symptoms = Vec::new();
     for (id, path, value) in actual.secret_values() {
         let values: Option<Vec<&str>> = expected.iter().map(|view| view.get(id, path)?.as_str()).collect();
         let Some(values) = values.filter(|values| is_random(values)) else { continue };
-        let (other, _, original) = *originals.entry(values).or_insert((id, path, value));
+        let (other, original) = *originals.entry(values).or_insert((id, value));
         if original != value {
             symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
-        }
-    }
-    // The first field with a value is its source, so Secrets take precedence.
-    let mut sources = BTreeMap::new();
-    for (id, path, _) in originals.into_values().chain(elsewhere) {
-        let values: Option<Vec<&[u8]>> = expected.iter().map(|view| view.exact(id, path)).collect();
-        let Some(values) = values.filter(|values| is_random(values)) else { continue };
-        texts.push((id, path));
-        if is_secret_value(id, path) || (!is_bookkeeping(path) && is_identifier(&values)) {
-            sources.entry(values).or_insert((id, path));
-        }
-    }
-    for (id, path) in texts {
-        // Metadata may name the process or the reconciliation that has written its object.
-        let is_binding = |(other, source): &&(&Id, &str)| is_secret_value(other, source) || !is_bookkeeping(path);
-        for &(other, source) in sources.values().filter(is_binding) {
-            let is_copy = |view: &View| quotes(view.exact(id, path)?, view.exact(other, source)?);
-            if expected.iter().all(|view| is_copy(view) == Some(true)) && is_copy(actual) == Some(false) {
-                symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
-            }
         }
     }
     symptoms
 }
 
-fn is_random<T: PartialEq>(values: &[T]) -> bool {
-    matches!(values, [first, second, ..] if first != second)
+/// Returns whether a field is a message or a list item in a status, which may describe an earlier attempt.
+fn is_narrative(path: &str, text: &[u8]) -> bool {
+    is_within(path, ".status") && (text.contains(&b' ') || path.split('.').any(|key| key.parse::<usize>().is_ok()))
 }
 
-/// Returns whether each reference has a long word of its own. Times and counters can be equal without being copies.
-fn is_identifier(values: &[&[u8]]) -> bool {
-    let is_generated = |word: &[u8]| {
-        word.len() >= MIN_QUOTE
-            && !word.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'T' | b'Z'))
-            && values.iter().filter(|value| quotes(value, word) == Some(true)).count() == 1
-    };
-    values.iter().all(|value| value.split(|byte| !byte.is_ascii_alphanumeric()).any(is_generated))
+fn is_random<T: PartialEq>(values: &[T]) -> bool {
+    matches!(values, [first, second, ..] if first != second)
 }

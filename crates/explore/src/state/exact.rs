@@ -13,7 +13,7 @@ use std::net::Ipv4Addr;
 use x509_parser::extensions::GeneralName;
 
 /// The length below which a value may occur in another by chance.
-pub(super) const MIN_QUOTE: usize = 8;
+pub(super) const MIN_QUOTE: usize = 6;
 
 /// The unmasked scalars of an object by their paths. They are confidential, so they must never be shown.
 #[derive(Clone)]
@@ -70,6 +70,10 @@ impl Exact {
         }
         let is_der = x509_parser::der_parser::der::parse_der_sequence(value).is_ok_and(|(rest, _)| rest.is_empty());
         (is_pem || is_der).then_some(Material::Accessory)
+    }
+
+    pub(crate) fn is_certificate(&self, path: &str) -> bool {
+        self.material(path) == Some(Material::Certificate)
     }
 
     /// Returns whether both have the same value at a path.
@@ -140,7 +144,7 @@ fn is_substituted(mut old: &[u8], mut new: &[u8], substitutions: &[Substitution<
 }
 
 /// Returns the IPv4 addresses in a PEM certificate. Its other bytes change whenever it is issued.
-fn certified_addresses(pem: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn certified_addresses(pem: &[u8]) -> Option<Vec<u8>> {
     let (_, pem) = x509_parser::pem::parse_x509_pem(pem.starts_with(b"-----BEGIN CERTIFICATE").then_some(pem)?).ok()?;
     let certificate = pem.parse_x509().ok()?;
     let names = &certificate.subject_alternative_name().ok()??.value.general_names;

@@ -4,14 +4,13 @@
 use super::exact::{MIN_QUOTE, Material, quotes};
 use super::loss::is_secret_value;
 use super::object::mask;
+use super::outline::{Outline, PLACEHOLDER, Slot};
+use super::variation::Variation;
 use super::view::{View, shown};
-use super::{Id, Object, Symptom, differing, is_within, text};
+use super::{Id, Object, Symptom, differing, is_bookkeeping, is_within, text};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
-
-/// Stands for a generated value within a longer string.
-pub(super) const PLACEHOLDER: &str = "<generated>";
 
 /// The history of the generated values in the references.
 pub(super) struct Generated<'a> {
@@ -33,7 +32,7 @@ impl Generated<'_> {
                 let mut replaced = run[steps.clone()].iter().flat_map(|view| &view.replaced);
                 values.all(|value| Some(value) == first) && !replaced.any(|it| it.0 == *id && it.1 == *path)
             };
-            let is_new = |new: &Value| self.is_regenerated(steps.end - 1, id, path, old, text(new));
+            let is_new = |new: &Value| self.is_regenerated(steps.end - 1, id, path, &old.as_str().into(), new);
             if actual.get(id, path).is_some_and(is_new) && self.runs.iter().all(keeps) {
                 changed.insert((id, path));
             }
@@ -91,8 +90,7 @@ impl Generated<'_> {
             let must_change = is_within(path, Object::TEMPLATE) || !(is_number || is_within(path, ".status"));
             let is_old = must_change && before.get(id, path) == Some(value) && self.runs.iter().all(renews);
             if text.is_empty() || is_old || (!is_number && self.runs.iter().all(replaces)) {
-                let (actual, expected) = (Some(value.to_string()), Some("a newly generated value".to_owned()));
-                symptoms.push(Symptom::Field { object: id.clone(), field: shown(path), actual, expected });
+                symptoms.push(Symptom::not_generated(id, path, value));
             }
         }
         symptoms
@@ -105,10 +103,10 @@ impl Generated<'_> {
         let changed = before.values().filter(|&(id, path, old)| {
             let new = actual.get(id, path);
             let must_stay = match (new, is_secret_value(id, path)) {
-                (Some(new), _) if new == old => false,
+                (Some(new), _) if new == old || actual.has_same_version(before, id) => false,
                 (Some(_), true) => !self.is_own(id, path),
                 (Some(_), false) if follows_configuration(id, path, before, actual) => false,
-                (Some(new), false) => self.is_regenerated(previous, id, path, text(old), text(new)),
+                (Some(new), false) => self.is_regenerated(previous, id, path, old, new),
                 (None, true) => !self.is_own(id, path) && actual.secret_values().all(|(.., value)| value != old),
                 (None, false) => false,
             };
@@ -126,9 +124,56 @@ impl Generated<'_> {
         changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
     }
 
-    /// Returns whether the references disagree on a string after `step`.
+    /// Finds the fields whose generated value was replaced between two views, and is now nowhere. The values in the
+    /// objects that the user `has_changed` are the user's to replace, and certificates can be issued again.
+    pub fn replaced(&self, before: &View, after: &View, has_changed: impl Fn(&Id) -> bool) -> BTreeSet<Symptom> {
+        let has = |view: &View, value: &str, is_selected: &dyn Fn(&Id) -> bool| {
+            let texts =
+                view.values().filter(|(id, ..)| is_selected(id)).filter_map(|(id, path, _)| view.exact_text(id, path));
+            texts.into_iter().any(|text| quotes(text.as_bytes(), value.as_bytes()) == Some(true))
+        };
+        let mut symptoms = BTreeSet::new();
+        for step in 0..self.runs[0].len() {
+            for part in Variation(&self.views(step)).parts() {
+                let Some(old) = part.content(before).filter(|old| part.slot().admits(old)) else { continue };
+                let is_data = !part.is_mark() && !part.is_digest() && !self.is_for_tls(part.id, part.path, before);
+                let is_replaced =
+                    after.exact(part.id, part.path).is_some_and(|new| Some(new) != before.exact(part.id, part.path));
+                // A placeholder occurs in several runs.
+                let is_unique =
+                    || self.runs.iter().filter(|run| run.iter().any(|it| has(it, &old, &|_| true))).count() < 2;
+                if is_data
+                    && is_replaced
+                    && !has(after, &old, &|_| true)
+                    && !has(before, &old, &has_changed)
+                    && is_unique()
+                {
+                    symptoms.insert(Symptom::Regenerated { object: part.id.clone(), field: shown(part.path) });
+                }
+            }
+        }
+        symptoms
+    }
+
+    /// Returns whether a value is a certificate or a key beside one, or quotes such a value.
+    fn is_for_tls(&self, id: &Id, path: &str, view: &View) -> bool {
+        let material = |id: &Id, path: &str| view.objects.get(id)?.exact.material(path);
+        let has_certificate = |secret: &Id| {
+            view.secret_values().any(|(id, key, _)| id == secret && material(id, key) == Some(Material::Certificate))
+        };
+        let sources = view.secret_values().filter(|(id, key, _)| material(id, key).is_some() && has_certificate(id));
+        let mut values = sources.filter_map(|(secret, key, _)| view.exact(secret, key));
+        view.exact(id, path).is_some_and(|text| values.any(|value| quotes(text, value) == Some(true)))
+    }
+
+    fn views(&self, step: usize) -> Vec<&View> {
+        self.runs.iter().map(|run| &run[step]).collect()
+    }
+
+    /// Returns whether the references disagree on a value after `step`.
     pub fn is_random(&self, step: usize, id: &Id, path: &str) -> bool {
-        self.runs.iter().filter_map(|run| run[step].get(id, path)?.as_str()).collect::<BTreeSet<_>>().len() > 1
+        let values = Vec::from_iter(self.runs.iter().filter_map(|run| run[step].get(id, path)));
+        values.iter().any(|value| *value != values[0])
     }
 
     /// Returns whether a value is in a Secret that the operator creates when it starts, or quotes such a value outside
@@ -146,18 +191,21 @@ impl Generated<'_> {
     }
 
     /// Returns whether `new` replaces a value that is random after `step`.
-    fn is_regenerated(&self, step: usize, id: &Id, path: &str, old: &str, new: &str) -> bool {
-        // A status also has messages and times. An identifier keeps its length.
-        let is_identifier = old.len() == new.len() && !old.contains([' ', ':']);
-        // A number may be a counter, or the copy of a resourceVersion.
-        let is_number = old.parse::<i64>().is_ok();
-        self.is_random(step, id, path)
-            && old != new
-            && !is_number
-            && !old.is_empty()
-            && !new.is_empty()
+    fn is_regenerated(&self, step: usize, id: &Id, path: &str, old: &Value, new: &Value) -> bool {
+        let is_word = old.as_str().filter(|old| old.parse::<i64>().is_err()).zip(new.as_str()).map(|(old, new)| {
+            // A status also has messages and times. An identifier keeps its length.
+            let is_identifier = old.len() == new.len() && !old.contains([' ', ':']);
+            !old.is_empty() && !new.is_empty() && (is_identifier || !is_within(path, ".status"))
+        });
+        // Any other number may be a counter, a time or the copy of a resourceVersion.
+        let is_random_number = || {
+            let is_identifier = |outline: Outline| outline.slots.iter().all(Slot::is_identifier);
+            !is_bookkeeping(path) && Variation(&self.views(step)).outline(id, path).is_some_and(is_identifier)
+        };
+        old != new
+            && self.is_random(step, id, path)
             && !self.is_own(id, path)
-            && (is_identifier || !is_within(path, ".status"))
+            && is_word.unwrap_or_else(is_random_number)
     }
 
     /// Returns whether the operator may renew a value whenever it starts. Such a value precedes the first step. In a

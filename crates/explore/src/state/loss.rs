@@ -82,8 +82,9 @@ impl<'a> Losses<'a> {
         let mut overwritten = Vec::new();
         for old in &self.before.objects {
             let Some(new) = self.after.objects.iter().find(|new| new.uid == old.uid) else { continue };
-            for (path, value) in secret_values(old) {
-                if new.fields.get(path) != Some(value) && !self.remains(value) {
+            // A symbol can change without a write.
+            for (path, value) in secret_values(old).filter(|_| new.revision == 0 || new.revision != old.revision) {
+                if value != "" && new.fields.get(path) != Some(value) && !self.remains(value) {
                     overwritten.push((&old.id, path.as_str()));
                 }
             }
@@ -356,7 +357,8 @@ mod tests {
 
     #[test]
     fn an_update_overwrites_a_value() {
-        let [before, after] = ["old", "new"].map(|value| state(vec![secret(value)]));
+        let before = state(vec![secret("old")]);
+        let after = state(vec![Object { revision: 6, ..Object::clone(&secret("new")) }.into()]);
         assert_eq!(Losses::new(&before, &after, |_| false).overwritten(), [(&before.objects[0].id, ".data.v")]);
         assert!(Losses::new(&before, &before, |_| false).overwritten().is_empty());
     }

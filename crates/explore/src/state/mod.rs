@@ -10,11 +10,14 @@ mod loss;
 mod names;
 mod object;
 mod order;
+mod outline;
 mod readiness;
+mod relation;
 mod skipped;
+mod symbols;
 mod symptom;
+mod variation;
 mod view;
-mod wording;
 
 pub(crate) use baseline::{Baseline, Checkpoint};
 pub(crate) use claims::mentions_volume;
@@ -24,6 +27,7 @@ pub use object::Id;
 pub(crate) use object::{Change, Object, Rules, is_lock, is_volatile, items, text};
 pub(crate) use order::ORDER;
 pub(crate) use readiness::Readiness;
+pub(crate) use symbols::Symbols;
 pub use symptom::Symptom;
 
 use serde_json::Value;

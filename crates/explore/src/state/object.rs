@@ -2,7 +2,7 @@
 
 use super::exact::Exact;
 use super::order::{ORDER, order_field, ordered_lists};
-use super::{Fields, Ignore, differing, flatten_pruned, is_bookkeeping, is_within};
+use super::{Fields, Ignore, differing, flatten_pruned, is_bookkeeping, is_within, symbols};
 use crate::checks::Strictness;
 use confidential::{Exposure, mentions_secret};
 use kinds::internal::prerelease::all_groups;
@@ -21,7 +21,16 @@ const DATA_KINDS: [&str; 6] =
 /// The fields that the cluster allocates, or in which it records history, by kind.
 const INCIDENTAL: [(&str, &[&str]); 8] = [
     ("Service", &[".spec.clusterIP", ".spec.clusterIPs", ".spec.healthCheckNodePort", ".status"]),
-    ("Pod", &[".spec.nodeName", ".status.containerStatuses", ".status.initContainerStatuses"]),
+    (
+        "Pod",
+        &[
+            ".spec.nodeName",
+            ".status.podIP",
+            ".status.podIPs",
+            ".status.containerStatuses",
+            ".status.initContainerStatuses",
+        ],
+    ),
     ("PersistentVolumeClaim", &[".metadata.annotations.volume.kubernetes.io/selected-node"]),
     ("Deployment", &[".metadata.annotations.deployment.kubernetes.io/revision"]),
     ("StatefulSet", &[".status.currentRevision", ".status.updateRevision"]),
@@ -30,8 +39,7 @@ const INCIDENTAL: [(&str, &[&str]); 8] = [
     ("Node", &[".status"]),
 ];
 /// Parts of the paths of such fields in any kind.
-const INCIDENTAL_PARTS: [&str; 6] =
-    ["/last-applied", "/last-handled", ".kube-api-access-", ".podIP", ".hostIP", ".resourceVersion"];
+const INCIDENTAL_PARTS: [&str; 4] = ["/last-applied", "/last-handled", ".kube-api-access-", ".resourceVersion"];
 
 /// The start of the addresses that simulated Pods get.
 const POD_NETWORK: &str = "10.244.";
@@ -41,14 +49,14 @@ const KOPF_ANNOTATIONS: &str = ".metadata.annotations.kopf.zalando.org/";
 
 /// The fields that identify the items of a list.
 const LIST_KEYS: [&str; 3] = ["name", "type", "mountPath"];
-const UUID_PATTERN: &str = "(?-u)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}";
+pub(super) const UUID_PATTERN: &str = "(?-u)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}";
+pub(super) const TIME_PATTERN: &str = r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?";
 
 static UUID: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(UUID_PATTERN).ok());
 /// Matches UIDs and times.
 static VOLATILE: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    let time = r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?";
     let http_time = r"\w{3}, \d\d \w{3} \d{4} \d\d:\d\d(:\d\d)?";
-    Regex::new(&format!("{UUID_PATTERN}|{time}|{http_time}")).ok()
+    Regex::new(&format!("{UUID_PATTERN}|{TIME_PATTERN}|{http_time}")).ok()
 });
 /// The key of the digests that replace confidential values. It exists only in memory.
 static MASK_KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
@@ -215,7 +223,7 @@ pub(crate) struct Rules {
     pub strictness: Strictness,
     /// Whether the Pods of workloads stay pending. A rollout then stops at whichever version its first Pod happened to get.
     pub has_pending_pods: bool,
-    /// The UUIDs and times that the user has written. They are the same in every run, so they are compared.
+    /// The UUIDs, times and addresses that the user has written. They are the same in every run, so they are compared.
     pub literals: BTreeSet<String>,
     /// The schemas of the installed CRDs, by apiVersion and kind.
     pub schemas: BTreeMap<(String, String), Value>,
@@ -246,7 +254,8 @@ impl Rules {
     /// Adds the literals in a text of the user.
     pub fn with_literals(mut self, text: &str) -> Rules {
         let found = VOLATILE.iter().flat_map(|volatile| volatile.find_iter(text));
-        self.literals.extend(found.map(|literal| literal.as_str().to_owned()));
+        let found = found.map(|literal| literal.as_str()).chain(symbols::candidates(text));
+        self.literals.extend(found.map(str::to_owned));
         self
     }
 
@@ -279,7 +288,8 @@ impl Rules {
         let has_stalled_status = self.has_pending_pods && (id.is_workload() || kind == "PodDisruptionBudget");
         let is_masked = |path: &str| {
             incidental.iter().any(|parent| is_within(path, parent)) && !(is_headless && path == ".spec.clusterIP")
-                || (INCIDENTAL_PARTS.iter().any(|part| path.contains(part)) && !path.ends_with(".hostIPC"))
+                || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
+                || self.masks_address(path)
                 || (has_stalled_status && is_within(path, ".status"))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
@@ -303,10 +313,9 @@ impl Rules {
             let order = order_field(&path, keys, &fields);
             fields.extend(order.filter(|(path, _)| !is_masked(path)));
         }
-        let prefix = text(&metadata["generateName"]);
         Some(Object {
             uid: text(&metadata["uid"]).to_owned(),
-            has_generated_name: !prefix.is_empty() && id.name.len() == prefix.len().min(58) + 5,
+            has_generated_name: has_generated_name(&id, &metadata),
             is_derived: is_derived(&id, &metadata, self.strictness),
             bears_data: DATA_KINDS.contains(&kind)
                 || self.data_kinds.iter().any(|it| it.eq_ignore_ascii_case(&id.kind)),
@@ -317,6 +326,22 @@ impl Rules {
             id,
         })
     }
+
+    /// Returns whether a field has an address that depends on scheduling. A strict comparison has a symbol for that of a
+    /// Pod, and only a status can report that of its node.
+    fn masks_address(&self, path: &str) -> bool {
+        let is_host = path.contains(".hostIP") && !path.ends_with(".hostIPC");
+        match self.strictness {
+            Strictness::Lenient => is_host || path.contains(".podIP"),
+            Strictness::Strict => is_host && is_within(path, ".status"),
+        }
+    }
+}
+
+/// Returns whether the server has generated the end of an object's name.
+pub(super) fn has_generated_name(id: &Id, metadata: &Value) -> bool {
+    let prefix = text(&metadata["generateName"]);
+    !prefix.is_empty() && id.name.len() == prefix.len().min(58) + 5
 }
 
 /// Returns whether a path names a label selector or an item of a list, such as a rule of a NetworkPolicy.
@@ -336,7 +361,7 @@ pub(crate) fn is_volatile(text: &str) -> bool {
     VOLATILE.as_ref().is_some_and(|volatile| volatile.is_match(text))
 }
 
-fn is_derived(id: &Id, metadata: &Value, strictness: Strictness) -> bool {
+pub(super) fn is_derived(id: &Id, metadata: &Value, strictness: Strictness) -> bool {
     let is_workload = |owner: &Value| matches!(text(&owner["apiVersion"]), "apps/v1" | "batch/v1");
     match id.builtin_kind() {
         "Pod" | "ReplicaSet" | "Job" => items(&metadata["ownerReferences"]).iter().any(is_workload),
@@ -588,9 +613,13 @@ mod tests {
     }
 
     #[test]
-    fn host_ipc_is_not_an_address() {
-        let object = Rules::default().reduce(json!({"metadata": {}, "hostIP": "a", "hostIPC": true})).unwrap();
-        assert_eq!(Vec::from_iter(object.fields.keys()), [".hostIPC"]);
+    fn the_address_of_a_node_is_compared_only_where_a_client_sets_it() {
+        let object = json!({"metadata": {}, "hostIP": "a", "hostIPC": true, "podIP": "b", "status": {"hostIP": "c"}});
+        for (strictness, expected) in [(Strictness::Lenient, ".hostIPC"), (Strictness::Strict, ".hostIP.hostIPC.podIP")]
+        {
+            let fields = Rules { strictness, ..Rules::default() }.reduce(object.clone()).unwrap().fields;
+            assert_eq!(String::from_iter(fields.into_keys()), expected);
+        }
     }
 
     #[test]

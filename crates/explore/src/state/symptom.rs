@@ -1,8 +1,10 @@
 //! The ways in which a run can differ from its references.
 
+use super::view::shown;
 use super::{Id, is_within};
 use confidential::Redactor;
 use serde::Serialize;
+use serde_json::Value;
 use std::fmt;
 
 /// Marks the `step` of a failed assertion as an invariant. The variants of [`Symptom`] are a released interface.
@@ -47,6 +49,17 @@ impl Symptom {
             _ => Id { group: String::new(), kind: "Pod".to_owned(), name: format!("{}-*", id.name), ..id },
         };
         Symptom::Deleted { object }
+    }
+
+    /// Returns the symptom of a field that has an empty or outdated value, where the references have a generated one.
+    pub(super) fn not_generated(id: &Id, path: &str, value: &Value) -> Symptom {
+        let expected = Some("a newly generated value".to_owned());
+        Symptom::Field { object: id.clone(), field: shown(path), actual: Some(value.to_string()), expected }
+    }
+
+    /// Returns whether it is only a difference in a status.
+    pub(crate) fn is_in_status(&self) -> bool {
+        matches!(self, Symptom::Field { field, .. } if is_within(field, "status"))
     }
 
     /// Returns the invariant that is violated.
@@ -98,8 +111,7 @@ impl Symptom {
 
     /// Sorts symptoms, the worst first, and removes duplicates. A wrong status usually follows from another symptom.
     pub(crate) fn sort(symptoms: &mut Vec<Symptom>) {
-        let is_status = |it: &Symptom| matches!(it, Symptom::Field { field, .. } if is_within(field, "status"));
-        symptoms.sort_by(|a, b| (is_status(a), a).cmp(&(is_status(b), b)));
+        symptoms.sort_by(|a, b| (a.is_in_status(), a).cmp(&(b.is_in_status(), b)));
         symptoms.dedup();
     }
 

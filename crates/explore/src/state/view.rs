@@ -2,8 +2,10 @@
 
 use super::loss::is_secret_value;
 use super::names::Names;
+use super::relation::hex;
 use super::{Checkpoint, Fields, Id, Object};
 use serde_json::Value;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -80,12 +82,32 @@ impl View {
         if is_secret_value(id, path) { self.objects.get(id)?.exact.text(path) } else { text }
     }
 
-    /// Returns a string with its UUIDs, times and generated names. It must never be shown.
+    /// Returns any value as a text, which is unmasked if it is that of a Secret. A binary value is in hexadecimal.
+    pub fn text(&self, id: &Id, path: &str) -> Option<Cow<'_, str>> {
+        match self.get(id, path)? {
+            Value::String(_) if is_secret_value(id, path) => self.exact_text(id, path),
+            Value::String(text) => Some(text.into()),
+            other => Some(other.to_string().into()),
+        }
+    }
+
+    /// Returns a value with its UUIDs, times and generated names. It must never be shown.
     pub fn exact(&self, id: &Id, path: &str) -> Option<&[u8]> {
-        self.get(id, path)?.as_str()?;
         let exact = self.objects.get(id).and_then(|object| object.exact.bytes(path));
         // A path with a generated name exists only in the view.
         exact.or_else(|| self.plaintext(id, path).map(str::as_bytes))
+    }
+
+    /// Returns the [`View::exact`] value as a text. A binary value is in hexadecimal.
+    pub fn exact_text(&self, id: &Id, path: &str) -> Option<Cow<'_, str>> {
+        let bytes = self.exact(id, path)?;
+        Some(str::from_utf8(bytes).map_or_else(|_| hex(bytes).into(), Cow::from))
+    }
+
+    /// Returns whether no client has written an object between two views, although a symbol in it may have changed.
+    pub fn has_same_version(&self, other: &View, id: &Id) -> bool {
+        let [own, other] = [self, other].map(|view| view.objects.get(id).map_or(0, |object| object.revision));
+        own == other && own != 0
     }
 
     pub fn secret_values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {

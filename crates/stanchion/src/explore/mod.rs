@@ -93,7 +93,7 @@ pub struct Args {
     #[arg(long)]
     pending_pods: bool,
 
-    /// Limits that do not prevent a pass: rejected, never-ready, unstable, unrepeated, incomplete or missing-work
+    /// Limits that do not prevent a pass: rejected, never-ready, unstable, unrepeated, incomplete, missing-work, destructive or unverified
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_name::<Limit>)]
     accept: Vec<Limit>,
 

@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""A third operator, which polls. A Database gets a Service, a password, a Deployment with a claim, and values that are derived from those.
+
+It is correct unless its arguments name some of the planted bugs. `salted` selects other correct behavior.
+"""
+
+import base64
+import hashlib
+import json
+import secrets
+import time
+from collections.abc import Callable
+
+from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  # type: ignore[import-not-found]
+from settings import CONFIG_MAPS, DEPLOYMENTS, find  # type: ignore[import-not-found]
+
+SERVICES = "/api/v1/namespaces/default/services"
+STARTED = time.monotonic()
+
+first_seen: dict[str, float] = {}
+addresses: dict[str, str] = {}
+
+
+def ensure(collection: str, metadata: Json, render: Callable[[Json], Json]) -> Json:
+    """Creates or updates an object. `render` gets the stored version, and returns the wanted fields."""
+    path = f"{collection}/{metadata['name']}"
+    old = find(path)
+    fields = render(old)
+    if not old:
+        return json.load(send("POST", collection, {"metadata": metadata} | fields))
+    return old if contains(old, fields) else json.load(send("PUT", path, old | fields))
+
+
+def contains(stored: object, wanted: object) -> bool:
+    if isinstance(stored, dict) and isinstance(wanted, dict):
+        return all(contains(stored.get(key), value) for key, value in wanted.items())
+    if isinstance(stored, list) and isinstance(wanted, list):
+        return len(stored) == len(wanted) and all(map(contains, stored, wanted))
+    return stored == wanted
+
+
+def render_secret(old: Json, replicas: int, candidate: str) -> Json:
+    lines = base64.b64decode(old["data"]["settings"]).decode().splitlines() if old else []
+    is_kept = lines and not ("rotates" in BUGS and lines[1] != f"replicas={replicas}")
+    password = lines[0].removeprefix("password=") if is_kept else candidate
+    return {"data": {"settings": base64.b64encode(f"password={password}\nreplicas={replicas}".encode()).decode()}}
+
+
+def render_config(old: Json, database: Json, service: Json, password: str) -> Json:
+    uid, spec = database["metadata"]["uid"], service["spec"]
+    if old and "stale-config" in BUGS:
+        return {}
+    data = {
+        "url": f"db://{addresses.get(uid, '') if 'forgets-address' in BUGS else spec['clusterIP']}:5432/{uid}",
+        "port": str(spec["ports"][0]["nodePort"]),
+        "id": old.get("data", {}).get("id") or str(secrets.randbelow(9 * 10**11) + 10**11),
+        "hash": hashlib.sha256(f"{'salt' if 'salted' in BUGS else ''}{password}".encode()).hexdigest(),
+    }
+    if "races" in BUGS:
+        data["peers"] = old.get("data", {}).get("peers") or ",".join(secrets.SystemRandom().sample([f"peer{n}" for n in range(12)], 12))
+    if "timer" in BUGS and time.monotonic() - first_seen[uid] > 7:
+        data["mode"] = "normal"
+    return {"data": data}
+
+
+def reconcile(database: Json) -> None:
+    name, uid, replicas = database["metadata"]["name"], database["metadata"]["uid"], database["spec"]["replicas"]
+    first_seen.setdefault(uid, time.monotonic())
+    owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
+    metadata = {"name": name, "ownerReferences": [owner]}
+    is_new = not find(f"{SERVICES}/{name}")
+    service = ensure(SERVICES, metadata, lambda old: {} if old else {"spec": {"type": "NodePort", "ports": [{"port": 5432}]}})
+    if is_new:
+        addresses[uid] = service["spec"]["clusterIP"]
+    candidate = secrets.token_urlsafe(18)
+    secret = ensure(SECRETS, metadata, lambda old: render_secret(old, replicas, candidate))
+    password = base64.b64decode(secret["data"]["settings"]).decode().splitlines()[0].removeprefix("password=")
+    hashed = candidate if "hashes-candidate" in BUGS else password
+    ensure(CONFIG_MAPS, {"name": name} if "no-owner" in BUGS else metadata, lambda old: render_config(old, database, service, hashed))
+    claim = f"{name}-{replicas}" if "moves-claim" in BUGS else name
+    ensure(CLAIMS, metadata | {"name": claim}, lambda old: {} if old else {"spec": CLAIM_SPEC})
+    pod = {"containers": [{"name": "db", "image": "db"}], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]}
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
+    ensure(DEPLOYMENTS, metadata, lambda _: {"spec": spec})
+    if "sweeps-late" in BUGS and uid not in addresses and time.monotonic() - STARTED > 3:
+        addresses[uid] = service["spec"]["clusterIP"]
+        send("DELETE", f"{SECRETS}/{name}")
+
+
+def main() -> None:
+    while True:
+        try:
+            for database in json.load(send("GET", DATABASES))["items"]:
+                reconcile(database)
+        except OSError as error:
+            print(error)
+        time.sleep(0.3)
+
+
+if __name__ == "__main__":
+    main()

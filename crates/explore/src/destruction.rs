@@ -1,0 +1,79 @@
+//! Finds the data that an undisturbed step destroys although the user has not asked for that.
+//!
+//! A comparison of runs cannot show such a loss: every run has it, and a new cluster has no earlier data.
+
+use crate::reference::losses_in;
+use crate::run::Recording;
+use crate::scenario::{Action, Step};
+use crate::state::{Baseline, Checkpoint, Id, Symptom, is_within};
+use crate::workloads::uses_claim;
+
+/// Describes the losses in the last of some steps. `baseline` shows which values are generated.
+pub(crate) fn unrequested(actions: &[Action], run: &Recording, baseline: &Baseline) -> Vec<String> {
+    let step = actions.len();
+    let (Some((action, earlier)), Some(losses)) = (actions.split_last(), losses_in(run, step)) else {
+        return Vec::new();
+    };
+    let [before, after] = [&run.checkpoints[step - 1], &run.checkpoints[step]];
+    let is_changed_by_user = |id: &Id| run.activities[step].user_writes.iter().any(|write| write.id == *id);
+    let mut symptoms = baseline.replaced(before, after, is_changed_by_user);
+    // After any other step, a new cluster shows which objects have to remain.
+    if matches!(action.step, Step::Apply(_)) && !earlier.iter().any(|it| it.overlaps(action)) {
+        symptoms.extend(losses.destroyed().map(|object| Symptom::Deleted { object: object.stable_id() }));
+    }
+    let is_users = |id: &Id| !run.activities[..step].iter().flat_map(|it| &it.writes).any(|write| write.id == *id);
+    for (secret, path) in losses.overwritten().into_iter().filter(|(id, _)| is_users(id) && !is_changed_by_user(id)) {
+        symptoms.insert(Symptom::Regenerated { object: secret.clone(), field: path[1..].to_owned() });
+    }
+    let abandoned = abandoned_claims(before, after).into_iter();
+    let abandoned = abandoned.map(|(old, new)| format!("the empty {new} takes the place of {}", old.name));
+    symptoms.iter().map(Symptom::to_string).chain(abandoned).collect()
+}
+
+/// Returns the claims that workloads have stopped using, each with an empty one that they use instead. A claim that a
+/// custom resource names is the user's choice.
+fn abandoned_claims<'a>(before: &'a Checkpoint, after: &'a Checkpoint) -> Vec<(&'a Id, &'a Id)> {
+    let is_chosen = |claim: &Id| {
+        let resources = after.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && it.id.name != claim.name);
+        resources.flat_map(|it| &it.fields).any(|(path, value)| is_within(path, ".spec") && *value == *claim.name)
+    };
+    let new = after.created.iter().filter(|new| new.is_empty_claim() && uses_claim(after, &new.id));
+    let new = Vec::from_iter(new.map(|claim| &claim.id).filter(|id| !is_chosen(id)));
+    let remaining = after.objects.iter().map(|object| &object.id);
+    let unused = remaining.filter(|id| uses_claim(before, id) && !uses_claim(after, id));
+    unused.filter_map(|old| Some((old, *new.iter().find(|new| new.namespace == old.namespace)?))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::Rules;
+    use serde_json::{Value, json};
+    use std::sync::Arc;
+
+    #[test]
+    fn a_workload_may_move_only_to_a_claim_that_has_data_or_that_the_user_names() {
+        let reduce = |object| Arc::new(Rules::default().reduce(object).unwrap());
+        let claim =
+            |name, spec| reduce(json!({"kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}));
+        let workload = |claims: &[&str]| {
+            let volume = |name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}});
+            let pod = json!({"volumes": Value::from_iter(claims.iter().map(volume))});
+            reduce(json!({"kind": "Deployment", "metadata": {}, "spec": {"template": {"spec": pod}}}))
+        };
+        let before = Checkpoint { objects: vec![workload(&["old"]), claim("old", json!({}))], ..Checkpoint::default() };
+        for (mounted, spec, named, expected) in [
+            (&["new"][..], json!({}), "", 1),
+            (&["new", "old"], json!({}), "", 0),
+            (&[], json!({}), "", 0),
+            (&["new"], json!({"dataSource": {"name": "old"}}), "", 0),
+            (&["new"], json!({}), "new", 0),
+        ] {
+            let resource = reduce(json!({"apiVersion": "a.io/v1", "metadata": {}, "spec": {"claim": named}}));
+            let new = claim("new", spec);
+            let objects = vec![workload(mounted), claim("old", json!({})), new.clone(), resource];
+            let after = Checkpoint { objects, created: vec![new], ..Checkpoint::default() };
+            assert_eq!(abandoned_claims(&before, &after).len(), expected, "{mounted:?} {named}");
+        }
+    }
+}

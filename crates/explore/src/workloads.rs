@@ -1,0 +1,231 @@
+//! Decides whether the Pods of the operator's workloads would run on a real node.
+
+use crate::generate;
+use crate::state::{Checkpoint, Id, Object, is_within, text};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The ends of the paths by which a Pod template refers to an object that its Pods need, with the object's kind.
+const REFERENCES: [(&str, &str); 9] = [
+    (".persistentVolumeClaim.claimName", "PersistentVolumeClaim"),
+    (".serviceAccountName", "ServiceAccount"),
+    (".secret.secretName", "Secret"),
+    (".secret.name", "Secret"),
+    (".secretRef.name", "Secret"),
+    (".secretKeyRef.name", "Secret"),
+    (".configMap.name", "ConfigMap"),
+    (".configMapRef.name", "ConfigMap"),
+    (".configMapKeyRef.name", "ConfigMap"),
+];
+
+/// Returns the workloads that request Pods and have no ready one, unless they only wait for a later step.
+pub(crate) fn stalled(states: &[Checkpoint]) -> BTreeSet<&Id> {
+    let mut histories = BTreeMap::<&Id, Vec<bool>>::new();
+    for workload in states.iter().flat_map(|state| &state.objects).filter(|object| object.id.is_workload()) {
+        if count(workload, [".spec.replicas", ".status.desiredNumberScheduled"]) > 0 {
+            histories.entry(&workload.id).or_default().push(ready_pods(workload) > 0);
+        }
+    }
+    histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(id, _)| id).collect()
+}
+
+/// Returns whether something that is checked after each step starts to hold at some step, and then holds for good.
+fn is_sound(history: &[bool]) -> bool {
+    history.is_sorted() && history.contains(&true)
+}
+
+/// Returns whether a workload of a state has a Pod that is not ready.
+pub(crate) fn has_unready_pods(state: &Checkpoint) -> bool {
+    let mut workloads = state.objects.iter().filter(|object| object.id.is_workload());
+    workloads
+        .any(|workload| count(workload, [".status.replicas", ".status.desiredNumberScheduled"]) > ready_pods(workload))
+}
+
+fn ready_pods(workload: &Object) -> u64 {
+    count(workload, [".status.readyReplicas", ".status.numberReady"])
+}
+
+/// Returns a number of Pods, given its path in a replicated workload and in a DaemonSet.
+fn count(workload: &Object, paths: [&str; 2]) -> u64 {
+    paths.iter().find_map(|path| workload.fields.get(*path)?.as_u64()).unwrap_or_default()
+}
+
+/// An object that Pods need, and possibly one of its keys.
+pub(crate) type Need = (Id, Option<String>);
+
+/// Returns the workloads with an unmet need, each with that need, unless they only wait for a later step. Simulated Pods
+/// start without most objects, which lets the exploration continue if another product would create one.
+pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Need)> {
+    let mut histories = BTreeMap::<(&Id, Need), Vec<bool>>::new();
+    for state in states {
+        for workload in state.objects.iter().filter(|object| object.id.is_workload() && !object.is_terminating()) {
+            for (needed, key) in needs(workload) {
+                let has_key = |object: &Object, key| {
+                    ["data", "binaryData"].iter().any(|map| object.fields.contains_key(&format!(".{map}.{key}")))
+                };
+                let mut targets = state.objects.iter().filter(|object| needed.stands_for(&object.id));
+                let is_met = targets.any(|object| key.as_ref().is_none_or(|key| has_key(object, key)));
+                histories.entry((&workload.id, (needed, key))).or_default().push(is_met);
+            }
+        }
+    }
+    histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(reference, _)| reference).collect()
+}
+
+/// Returns the workloads that have kept their Pod template during a step, each with an input whose data has changed.
+pub(crate) fn kept_templates<'a>(before: &Checkpoint, after: &'a Checkpoint) -> Vec<(&'a Id, Id)> {
+    let has_new_data = |input: &Id| after.updated.iter().any(|(id, path)| id == input && is_within(path, ".data"));
+    let is_kept = |workload: &&Arc<Object>| {
+        let is_same = |old: &Arc<Object>| {
+            old.uid == workload.uid && old.digests.get(Object::TEMPLATE) == workload.digests.get(Object::TEMPLATE)
+        };
+        workload.id.is_workload() && before.objects.iter().any(is_same)
+    };
+    let changed_input = |workload: &'a Arc<Object>| {
+        Some((&workload.id, needs(workload).into_iter().map(|(input, _)| input).find(has_new_data)?))
+    };
+    after.objects.iter().filter(is_kept).filter_map(changed_input).collect()
+}
+
+/// Returns whether the Pods of a workload mount a claim.
+pub(crate) fn uses_claim(state: &Checkpoint, claim: &Id) -> bool {
+    let mut workloads = state.objects.iter().filter(|object| object.id.is_workload());
+    claim.builtin_kind() == "PersistentVolumeClaim"
+        && (state.has_template_of(claim) || workloads.any(|it| needs(it).contains(&(claim.clone(), None))))
+}
+
+/// Returns the objects without which the Pods of a workload do not start.
+fn needs(workload: &Object) -> BTreeSet<Need> {
+    let mut needed = BTreeSet::new();
+    for (path, name) in workload.fields.iter().filter(|(path, _)| is_within(path, ".spec.template.spec")) {
+        let Some((_, kind)) = REFERENCES.iter().find(|(end, _)| path.ends_with(end)) else { continue };
+        let sibling = |key| workload.fields.get(&format!("{}.{key}", path.rsplit_once('.')?.0));
+        // A claim template replaces the volume of the same name.
+        let is_replaced = workload.fields.iter().any(|(field, volume)| {
+            is_within(field, ".spec.volumeClaimTemplates")
+                && field.ends_with(".metadata.name")
+                && is_within(path, &format!(".spec.template.spec.volumes.{}", text(volume)))
+        });
+        if sibling("optional") != Some(&Value::Bool(true)) && !is_replaced {
+            let object = json!({"kind": kind, "metadata": {"namespace": workload.id.namespace, "name": name}});
+            needed.insert((Id::of(&object), sibling("key").map(|key| text(key).to_owned())));
+        }
+    }
+    needed
+}
+
+/// Returns whether the operator leaves a missing object to others: a custom resource or an annotation has its name, as
+/// the user's sample or a request for a certificate does, or the name comes from a generated edit.
+pub(crate) fn is_left_to_others((missing, key): &Need, states: &[Checkpoint]) -> bool {
+    let objects = || states.iter().flat_map(|state| &state.objects);
+    // Many operators record the name of the owner in an annotation.
+    let names_owner = objects().any(|object| object.id.builtin_kind().is_empty() && object.id.name == missing.name);
+    let requests = |object: &Object| {
+        let parent = match object.id.builtin_kind() {
+            "" => ".spec",
+            _ if names_owner => return false,
+            _ => ".metadata.annotations",
+        };
+        object.fields.iter().any(|(path, value)| is_within(path, parent) && *value == *missing.name)
+    };
+    key.iter().chain([&missing.name]).any(|name| name.contains(generate::WORD)) || objects().any(|it| requests(it))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::Rules;
+
+    #[test]
+    fn a_workload_must_get_a_ready_pod_and_keep_one() {
+        let replicated = |wanted, ready| json!({"spec": {"replicas": wanted}, "status": {"readyReplicas": ready}});
+        let daemons = |wanted, ready| json!({"status": {"desiredNumberScheduled": wanted, "numberReady": ready}});
+        for (kind, versions, expected) in [
+            ("Deployment", vec![json!({"spec": {"replicas": 1}})], 1),
+            ("Deployment", vec![replicated(0, 0)], 0),
+            ("StatefulSet", vec![replicated(3, 0), replicated(0, 0)], 1),
+            ("StatefulSet", vec![replicated(3, 0), replicated(3, 1)], 0),
+            ("StatefulSet", vec![replicated(3, 1), replicated(3, 0), replicated(3, 1)], 1),
+            ("DaemonSet", vec![daemons(1, 0)], 1),
+            ("DaemonSet", vec![daemons(1, 1)], 0),
+            ("DaemonSet", vec![daemons(0, 0)], 0),
+        ] {
+            let states = Vec::from_iter(versions.iter().cloned().map(|mut object| {
+                object["kind"] = kind.into();
+                object["metadata"] = json!({});
+                Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }
+            }));
+            assert_eq!(stalled(&states).len(), expected, "{kind} {versions:?}");
+        }
+    }
+
+    #[test]
+    fn a_stalled_rollout_has_unready_pods() {
+        for (status, expected) in [
+            (json!({"replicas": 4, "readyReplicas": 3}), true),
+            (json!({"replicas": 1}), true),
+            (json!({"desiredNumberScheduled": 2, "numberReady": 1}), true),
+            (json!({"replicas": 3, "readyReplicas": 3}), false),
+            (json!({"replicas": 0}), false),
+        ] {
+            let object = Rules::default().reduce(json!({"kind": "StatefulSet", "metadata": {}, "status": status}));
+            let state = Checkpoint { objects: vec![object.unwrap().into()], ..Checkpoint::default() };
+            assert_eq!(has_unready_pods(&state), expected, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_reference_is_missing_unless_it_is_optional_or_exists() {
+        let volume = |secret| json!({"volumes": [{"name": "tls", "secret": secret}]});
+        let variable =
+            |key| json!({"containers": [{"env": [{"valueFrom": {"secretKeyRef": {"name": "db", "key": key}}}]}]});
+        for (pod, expected) in [
+            (json!({"serviceAccountName": "db"}), "ServiceAccount shop/db"),
+            (
+                json!({"containers": [{"name": "a", "envFrom": [{"configMapRef": {"name": "db"}}]}]}),
+                "ConfigMap shop/db",
+            ),
+            (volume(json!({"secretName": "other"})), "Secret shop/other"),
+            (volume(json!({"secretName": "other", "optional": true})), ""),
+            (volume(json!({"secretName": "db"})), ""),
+            (variable("password"), ""),
+            (variable("other"), "Secret shop/db"),
+        ] {
+            let metadata = json!({"namespace": "shop", "name": "db"});
+            let objects = [
+                json!({"kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}}),
+                json!({"kind": "Secret", "metadata": metadata, "data": {"password": "YQ=="}}),
+            ];
+            let [workload, secret] =
+                objects.map(|object| std::sync::Arc::new(Rules::default().reduce(object).unwrap()));
+            let mut states = [vec![workload.clone()], vec![workload, secret]]
+                .map(|objects| Checkpoint { objects, ..Checkpoint::default() });
+            let missing: String = missing_references(&states).iter().map(|(_, (id, _))| id.to_string()).collect();
+            assert_eq!(missing, expected, "{pod}");
+            states.reverse();
+            assert_eq!(missing_references(&states).is_empty(), pod.to_string().contains("optional"), "{pod}");
+        }
+    }
+
+    #[test]
+    fn a_missing_object_is_left_to_others_only_if_something_requests_it() {
+        let missing = (Id::of(&json!({"kind": "Secret", "metadata": {"name": "tls"}})), None);
+        for (object, expected) in [
+            (json!({"apiVersion": "a.io/v1", "metadata": {}, "spec": {"secretName": "tls"}}), true),
+            (json!({"kind": "Service", "metadata": {"annotations": {"a.io/certificate": "tls"}}}), true),
+            (json!({"apiVersion": "a.io/v1", "metadata": {"name": "tls"}, "status": {"secret": "tls"}}), false),
+            (
+                json!({"kind": "Service", "metadata": {"labels": {"app": "tls"}}, "spec": {"selector": {"app": "tls"}}}),
+                false,
+            ),
+        ] {
+            let objects = vec![Rules::default().reduce(object.clone()).unwrap().into()];
+            assert_eq!(
+                is_left_to_others(&missing, &[Checkpoint { objects, ..Checkpoint::default() }]),
+                expected,
+                "{object}"
+            );
+        }
+    }
+}
