@@ -70,7 +70,17 @@ pub(crate) fn merge_findings(findings: &mut Vec<Finding>, before: &[Finding], se
         if known.contains(&key(finding)) {
             finding.severity = Severity::Note;
             finding.message += &format!("; {REASON}");
+        } else if finding.severity == Severity::Warning && settings.accepted.iter().any(|name| is_about(finding, name))
+        {
+            finding.severity = Severity::Note;
         }
     }
     findings.extend(before.iter().filter(|finding| finding.is_missing_input()).cloned());
+}
+
+/// Returns whether a value of `--accept` names the file of a build's finding, or the kind and the name of its object.
+fn is_about(finding: &Finding, accepted: &str) -> bool {
+    let object = accepted.split('@').next().unwrap_or_default();
+    finding.file.trim_start_matches("./") == accepted
+        || object.starts_with(&format!("{}/", finding.kind)) && object.ends_with(&format!("/{}", finding.name))
 }

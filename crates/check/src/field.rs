@@ -28,8 +28,3 @@ pub(crate) fn leaves<'a>(path: &str, value: &'a Value) -> Vec<(String, &'a Value
     }
     found
 }
-
-/// Escapes the characters that Go's JSON encoder escapes for the sake of HTML.
-pub(crate) fn escape_html(json: &str) -> String {
-    json.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026")
-}

@@ -48,8 +48,8 @@ pub(crate) enum Cause {
     UnknownField,
     /// Server-side apply rejects the field.
     UndeclaredField,
-    /// A JSON schema lacks the field, but has one of nearly its name.
-    MisspeltField,
+    /// A JSON schema lacks the field.
+    UnlistedField,
     /// Another Kubernetes version has the field.
     FieldOfOtherVersion,
     /// Another Kubernetes version has the API.
@@ -62,8 +62,6 @@ pub(crate) enum Cause {
     RejectedTemplate,
     /// Another object lacks what this one refers to.
     Reference,
-    /// A reference that a review has found not to resolve, even outside of a cluster.
-    BrokenReference,
     /// It concerns the difference from the previous version.
     Update,
     /// The update is rejected, and the object is created again.
@@ -76,7 +74,7 @@ pub(crate) enum Cause {
 
 impl Cause {
     pub fn is_unknown_field(self) -> bool {
-        matches!(self, Cause::UnknownField | Cause::UndeclaredField | Cause::MisspeltField | Cause::FieldOfOtherVersion)
+        matches!(self, Cause::UnknownField | Cause::UndeclaredField | Cause::UnlistedField | Cause::FieldOfOtherVersion)
     }
 }
 

@@ -4,11 +4,11 @@
 
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::{Origin, follow};
-use crate::input::path;
+use crate::input::{path, type_of};
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Entry, Method, Opaque, Retained, Tool};
 use crate::repository::calls;
-use crate::repository::fields::{given, is_true, list, nodes};
+use crate::repository::fields::{given, is_true, list};
 use crate::settings::{FieldValidation, Settings};
 use crate::{field, references};
 use object::Value;
@@ -28,7 +28,6 @@ pub(crate) enum Doubt {
     LiveValue,
     ExpiredJob,
     User,
-    Instruction,
     ClusterSelector,
     IncompleteBuild,
     UnknownField,
@@ -56,9 +55,6 @@ impl Doubt {
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
             Doubt::ExpiredJob => "the previous Job may be gone, because it has ttlSecondsAfterFinished",
             Doubt::User => "the policy depends on the requesting user, who is unknown",
-            Doubt::Instruction => {
-                "the value is a sentence, which you may be meant to replace before you apply its Application"
-            }
             Doubt::ClusterSelector => "no cluster is known to match its ApplicationSet",
             Doubt::IncompleteBuild => "the build lacks a component, a patch or a transformer",
             Doubt::UnknownField => "its deployer has a field whose effect is unknown",
@@ -113,6 +109,8 @@ pub(crate) struct Facts<'a> {
     pub is_changed: bool,
     /// Its previous version.
     pub previous: Option<&'a Entry<'a>>,
+    /// All entries of the previous revision.
+    pub old: &'a [Entry<'a>],
 }
 
 /// Returns the judgement of a diagnostic, or `None` if the user has hidden it.
@@ -136,9 +134,12 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
             return with(Severity::Warning, Some("Flux drops the field, so it has no effect"));
         }
         (Cause::UndeclaredField, None) => Severity::Error,
-        // A catalog often lacks the fields of a later version or a fork, so other unknown fields prove nothing.
-        (Cause::MisspeltField, None)
-            if settings.reviews && facts.is_changed && deployer.request(manifest).method == Method::ServerSide =>
+        // A catalog often lacks the fields of a later version or a fork, which the deployed objects then use.
+        (Cause::UnlistedField, None)
+            if settings.reviews
+                && facts.is_changed
+                && !facts.was_in_use(&diagnostic.field)
+                && deployer.request(manifest).method == Method::ServerSide =>
         {
             Severity::Error
         }
@@ -164,7 +165,9 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
         (Severity::Warning, Cause::Other) if manifest.is_of_release && !settings.require_coverage => {
             with(Severity::Note, None)
         }
-        (Severity::Warning, Cause::Reference) if !deployer.site.is_cluster && !is_current => with(Severity::Note, None),
+        (Severity::Warning, Cause::Reference) if !deployer.site.is_cluster && !is_current && !settings.reviews => {
+            with(Severity::Note, None)
+        }
         _ => with(severity, None),
     }
 }
@@ -183,6 +186,12 @@ fn denies_by_user(policy: &Value, message: &str) -> bool {
 }
 
 impl Facts<'_> {
+    /// Returns whether the previous revision deploys an object of the same type with a field.
+    fn was_in_use(&self, field: &str) -> bool {
+        let is_alike = |old: &&Entry| type_of(&old.manifest.value) == type_of(&self.entry.manifest.value);
+        self.old.iter().filter(is_alike).any(|old| !old.deployer.is_unreached() && old.manifest.field(field).is_some())
+    }
+
     /// Returns whether the object is deployed to a real cluster whose version the user has not named.
     fn may_have_other_version(&self) -> bool {
         self.settings.versions.is_empty() && (self.entry.deployer.site.is_cluster || self.entry.manifest.is_of_release)
@@ -220,17 +229,6 @@ impl Facts<'_> {
         reads_cluster
             || self.settings.reviews && calls(template, is_random) && self.previous.is_some_and(is_untouched)
             || Retained::of(deployer, &manifest.value).has_unknown
-    }
-
-    /// Returns whether an error quotes a sentence from an Application that is applied by hand, and so can be edited first.
-    fn quotes_instruction(&self, error: &Diagnostic) -> bool {
-        const MIN_WORDS: usize = 4;
-        let top = self.entry.deployer.lineage().filter(|ancestor| ancestor.tool != Tool::User).last();
-        let settings = top.filter(|top| top.tool == Tool::Argo).and_then(|top| top.object.get("spec"));
-        let mut texts =
-            settings.into_iter().flat_map(|spec| nodes(spec, |_, _| false)).filter_map(|(_, node)| node.as_str());
-        let is_word = |word: &&str| word.starts_with(char::is_alphabetic);
-        texts.any(|text| text.split(' ').filter(is_word).count() >= MIN_WORDS && error.message.contains(text))
     }
 
     /// Returns the missing part of the proof that the cluster rejects the object.
@@ -271,7 +269,6 @@ impl Facts<'_> {
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
             (error.cause == Cause::RejectedUpdate && may_be_gone, Doubt::ExpiredJob),
             (self.policies.iter().any(|policy| denies_by_user(policy, &error.message)), Doubt::User),
-            (may_refute && self.quotes_instruction(error), Doubt::Instruction),
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];
         let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);

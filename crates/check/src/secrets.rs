@@ -10,12 +10,15 @@ use crate::review::Change;
 use crate::unknown::{is_encrypted, is_placeholder};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use confidential::Redactor;
 use object::{Value, map, yaml};
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::OnceLock;
 
 pub(crate) const MASK: &str = "(masked)";
+/// The mask of a [`Redactor`].
+const REDACTED: &str = "***";
 /// A shorter value of a Secret is masked only as a whole word, because it is a part of many unrelated ones.
 const MIN_VALUE_LENGTH: usize = 6;
 /// A shorter word after `Bearer` is taken for prose.
@@ -44,6 +47,8 @@ pub(crate) struct Secrets {
     path_steps: HashSet<String>,
     /// The runs of all values.
     runs: OnceLock<HashSet<Run>>,
+    /// Finds the values that a URL or a string literal has escaped.
+    redactor: OnceLock<Redactor>,
 }
 
 /// Consecutive bytes of one line. Two texts overlap if they have a run in common.
@@ -93,13 +98,12 @@ impl Secrets {
         values
             .retain(|value| value.len() >= MIN_WORD_LENGTH && !is_placeholder(value) && value.parse::<bool>().is_err());
         let short = values.extract_if(|value| value.len() < MIN_VALUE_LENGTH);
-        let words = short.flat_map(|word| escapes(&word).into_iter().chain([STANDARD.encode(&word), word])).collect();
+        let words = short.flat_map(|word| [escape(&word), STANDARD.encode(&word), word]).collect();
         let expressions = values.iter().flat_map(|value| value.split("${").skip(1));
         let names = expressions.filter_map(|rest| rest.split(|c| is_separator(c) && c != '_').next());
         let variables = names.filter(|name| name.len() >= MIN_WORD_LENGTH).map(str::to_owned).collect();
         let encoded = Vec::from_iter(values.iter().flat_map(|value| encodings(value)));
-        let escaped = Vec::from_iter(values.iter().flat_map(|value| escapes(value)));
-        values.extend(encoded.into_iter().chain(escaped));
+        values.extend(encoded);
         let mut steps = HashSet::new();
         if !values.is_empty() {
             // A comma in a flow mapping turns the rest of a value into a key, which then has no value.
@@ -108,7 +112,7 @@ impl Secrets {
             steps.extend(manifests.iter().flat_map(|manifest| manifest.file().rsplit('/').skip(1)));
         }
         let path_steps = steps.into_iter().map(str::to_owned).collect();
-        Secrets { values, words, keys, variables, path_steps, runs: OnceLock::new() }
+        Secrets { values, words, keys, variables, path_steps, runs: OnceLock::new(), redactor: OnceLock::new() }
     }
 
     /// Masks the values in a report, as the last step before it is written.
@@ -126,7 +130,8 @@ impl Secrets {
                 finding.message = self.mask_variables(&finding.message);
             }
             let field = self.mask_path(&finding.field, is_secret);
-            finding.message = finding.message.replace(&finding.field, &field);
+            finding.message = self.mask_escaped(&finding.message.replace(&finding.field, &field));
+            finding.excerpt = self.mask_escaped(&finding.excerpt);
             finding.field = field;
             // Outside its quotations, a message has ordinary words that a Secret can contain too.
             let steps = if is_secret { Vec::new() } else { self.known_steps(&finding.message) };
@@ -175,6 +180,7 @@ impl Secrets {
             || inline_credentials(text).next().is_some()
             || runs(text).any(|run| self.has_run(run))
             || self.words_in(text).next().is_some()
+            || self.mask_escaped(text) != text
     }
 
     /// Returns the short values that are whole words of a text, with their positions.
@@ -189,7 +195,20 @@ impl Secrets {
     fn mask_path(&self, path: &str, is_of_secret: bool) -> String {
         let section = ["data", "binaryData"].into_iter().find(|it| path.starts_with(it) && !is_of_secret);
         let is_key = Vec::from_iter((0..path.len()).map(|at| section.is_some_and(|section| at > section.len())));
-        self.mask(path, &is_key, &[])
+        self.mask_escaped(&self.mask(path, &is_key, &[]))
+    }
+
+    /// Masks whole values, however often they have been escaped.
+    fn mask_escaped(&self, text: &str) -> String {
+        if self.values.is_empty() || !text.contains(['\\', '%', '+']) {
+            return text.to_owned();
+        }
+        let redactor = self.redactor.get_or_init(|| {
+            let mut redactor = Redactor::default();
+            redactor.note_values(&Vec::from_iter(self.values.iter().map(String::as_str)).into());
+            redactor
+        });
+        redactor.redact(text).replace(REDACTED, MASK)
     }
 
     fn mask_variables(&self, message: &str) -> String {
@@ -240,31 +259,17 @@ impl Secrets {
     }
 }
 
-/// Returns whether a value is a Secret, a patch of Secrets, or a template from which a controller creates one.
+/// Returns whether a value is a Secret, or a template from which a controller creates one.
 pub(crate) fn is_secret(value: &Value) -> bool {
     let kind = type_of(value).2;
     kind.eq_ignore_ascii_case("Secret")
         || kind.ends_with("Secret") && value.get("data").is_some()
         || value.get("stringData").is_some()
-        || value.str_at(&["target", "kind"]) == Some("Secret")
 }
 
 /// Returns a Secret that has the scalars of `values`.
 pub(crate) fn secret_of(values: Value) -> Value {
     map! { "stringData" => map! { "key" => values } }.into()
-}
-
-/// Returns whether a field of a deploying object, or of a ConfigMap that it reads, may receive a credential. Only
-/// the settings that are known not to are exempt.
-pub(crate) fn may_receive(field: &str) -> bool {
-    const PARENTS: [&str; 6] = ["metadata", "source", "sources", "spec", "template", "helm"];
-    const SETTINGS: &str = "apiVersion chart chartRef deletionPolicy dependsOn destination directory driftDetection \
-        finalizers force install interval kubeConfig labels path project prune releaseName repo repoURL retryInterval \
-        serviceAccountName sourceRef storageNamespace suspend syncPolicy targetNamespace targetRevision timeout upgrade \
-        valueFiles valuesFrom version wait";
-    let mut keys = field.split(['.', '[']).filter(|key| !PARENTS.contains(key) && !key.ends_with(']'));
-    let is_setting = keys.next().is_some_and(|key| SETTINGS.split(' ').any(|setting| setting == key));
-    !is_setting || keys.any(|key| key.starts_with("values"))
 }
 
 /// Returns the positions of the credentials that the form of a text reveals.
@@ -308,7 +313,9 @@ fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
 
 /// Masks the scalars of `values` in a message, as if a Secret had them.
 pub(crate) fn mask_values(message: &str, values: Value) -> String {
-    Secrets::of(std::iter::empty(), [&secret_of(values)]).mask(message, &quoted_bytes(message, b'"'), &[])
+    let secrets = Secrets::of(std::iter::empty(), [&secret_of(values)]);
+    let message = secrets.mask_escaped(message);
+    secrets.mask(&message, &quoted_bytes(&message, b'"'), &[])
 }
 
 /// Masks some values in the name of an object. A template may have changed their case.
@@ -345,16 +352,6 @@ pub(crate) fn quoted_bytes(message: &str, mark: u8) -> Vec<bool> {
         is_open && !is_mark
     };
     message.bytes().map(is_quoted).collect()
-}
-
-/// Returns a value as the server quotes it, as Go writes it in JSON, and as it appears in a URL.
-fn escapes(value: &str) -> [String; 4] {
-    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    let in_url: String = value.bytes().map(encode).collect();
-    [escape(value), field::escape_html(&escape(value)), in_url.replace("%20", "+"), in_url]
 }
 
 /// Returns a text as the server quotes it.

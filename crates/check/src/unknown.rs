@@ -12,6 +12,8 @@ use object::Value;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+/// The start of a value that SOPS has encrypted.
+pub(crate) const CIPHERTEXT: &str = "ENC[AES256_GCM,";
 const OPENING: &str = "xq";
 const CLOSING: &str = "qx";
 const DIGITS: usize = 4;
@@ -27,6 +29,8 @@ pub(crate) struct Unknowns {
     originals: Vec<(String, String)>,
     /// Whether the object has variables that nothing is known to substitute.
     pub is_unexpected: bool,
+    /// Whether SOPS has encrypted the object itself, rather than one that it is made from.
+    pub is_encrypted: bool,
     /// The variables that nothing sets, in the order of their use.
     pub unset: Vec<String>,
 }
@@ -58,6 +62,7 @@ impl Unknowns {
     pub fn hide_encrypted(&mut self, object: &mut Value) {
         if object.at(&["sops", "mac"]).is_some() {
             object.remove_at(&["sops"]);
+            self.is_encrypted = true;
             rewrite(object, &mut |text| is_encrypted(text).then(|| self.placeholder(text).into()));
         }
     }
@@ -103,7 +108,7 @@ pub(crate) fn mark_outdated(old: &mut Value, names: &[String]) {
 }
 
 pub(crate) fn is_encrypted(text: &str) -> bool {
-    text.starts_with("ENC[AES256_GCM,")
+    text.starts_with(CIPHERTEXT)
 }
 
 /// Replaces each string for which `replace` returns a value.

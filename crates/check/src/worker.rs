@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 15] = [
+const CAUSES: [Cause; 14] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -30,8 +30,7 @@ const CAUSES: [Cause; 15] = [
     Cause::Recreated,
     Cause::RejectedUpdate,
     Cause::UnknownUpdate,
-    Cause::MisspeltField,
-    Cause::BrokenReference,
+    Cause::UnlistedField,
 ];
 const METHODS: [Method; 4] = [Method::Create, Method::ClientSide, Method::ServerSide, Method::Replace];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];

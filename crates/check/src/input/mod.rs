@@ -283,11 +283,10 @@ impl Manifest {
             message += &format!(" ({label})");
         }
         let text = source.lines(line..line + 1);
-        let is_credential =
-            |value| credentials::of_output(&self.value).into_iter().any(|other| std::ptr::eq(other, value));
-        let is_hidden = self.kind() == "Secret"
-            || credentials::are_assigned_in(text)
-            || self.field(&field).is_some_and(|value| value.as_object().is_none() && is_credential(value));
+        // The name of a variable or a flag can be on the line before its value.
+        let is_hidden = self.kind().ends_with("Secret")
+            || credentials::is_named_in(text)
+            || !field.is_empty() && source.lines(line.saturating_sub(1)..line).lines().any(credentials::is_named_in);
         let text = if is_hidden { "" } else { text };
         let excerpt = text.trim_end().chars().take(160).collect();
         let (kind, name) = (self.kind().to_owned(), self.unknowns.restore(self.name()));

@@ -191,12 +191,13 @@ impl Patch {
             target => (target.str_at(&["kind"]).unwrap_or_default(), target.str_at(&["name"]).unwrap_or_default()),
         };
         let is_open = |selector: &str| selector.is_empty() || selector.contains(['*', '|', '(', '[', '+']);
-        (is_open(kind) || kind == type_of(object).2)
-            && (is_open(name)
-                || name == base.name()
-                || name == object.name()
-                || object.name().contains(name) && name.contains(base.name()))
+        (is_open(kind) || kind == type_of(object).2) && (is_open(name) || may_be_named(name, object, base))
     }
+}
+
+/// Returns whether an object has a name at some step of its build. Prefixes and suffixes extend the name of its `base`.
+pub(crate) fn may_be_named(name: &str, object: &Value, base: &Value) -> bool {
+    name == base.name() || name == object.name() || object.name().contains(name) && name.contains(base.name())
 }
 
 /// Returns whether a written value can have become the final one. Collections are merged, and variables replaced.

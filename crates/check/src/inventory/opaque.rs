@@ -13,6 +13,8 @@ pub(crate) enum Opaque {
     Omission,
     OtherTool,
     Source,
+    /// The source is a Git repository with a path that this one lacks, so it reads no file of this one.
+    Repository,
     Generator,
     /// The build has other components, patches or transformers than the deployer's own.
     Transformer,
@@ -49,7 +51,7 @@ impl Opaque {
             Opaque::Build => "files that could not be built",
             Opaque::Omission => "a build that lacks a remote base or the files of Flux's bootstrap",
             Opaque::OtherTool => "the input of a plugin or another tool",
-            Opaque::Source => "a source that could not be followed",
+            Opaque::Source | Opaque::Repository => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
             Opaque::Transformer => "a build whose patches and transformers are unknown",
             Opaque::Field => "a deployer with a field whose effect is unknown",
@@ -69,7 +71,8 @@ impl From<Gap> for Opaque {
         match gap {
             Gap::ChartNotCached | Gap::ChartSource | Gap::KubernetesVersion => Opaque::Release,
             Gap::UnknownValues | Gap::PartialValues | Gap::UnusedValues => Opaque::Values,
-            Gap::OtherRepository | Gap::OutsidePaths | Gap::Nesting => Opaque::Source,
+            Gap::OtherRepository => Opaque::Repository,
+            Gap::OutsidePaths | Gap::Nesting => Opaque::Source,
             Gap::RemoteBase | Gap::Bootstrap => Opaque::Omission,
             Gap::Generator => Opaque::Clusters,
             Gap::OtherTool => Opaque::OtherTool,

@@ -1,19 +1,21 @@
 //! Decides whether a change breaks a reference, or adds one whose target it fails to deploy.
 
-use super::fields::{Reference, containers_of, names_of_binding, references};
+use super::fields::{Reference, names_of_binding, references};
 use super::{Name, Objects, Resolution, container_ports, may_create_in, name};
-use crate::input::Manifest;
-use crate::input::origin::Origin;
+
+use crate::input::{Manifest, pod_spec_path};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
-use crate::repository::fields::{entries, given, list, scalar, text};
-use crate::repository::shared_depth;
+use crate::repository::deploying_tool;
+use crate::repository::fields::{entries, list, nodes, scalar, text};
+
 use crate::review::is_accepted;
+use crate::review::loss::has_operator_data;
 use crate::settings::Settings;
 use crate::unknown::has_placeholder;
 use object::Value;
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::path::Path;
+
 use std::sync::Arc;
 
 /// The difference from the previous revision.
@@ -42,13 +44,17 @@ pub(super) struct History<'a> {
     deleted: HashMap<Name<'a>, Vec<&'a Site>>,
     /// The current objects outside of clusters. Any of their roots may be applied to the same cluster.
     unplaced: HashSet<Name<'a>>,
-    /// The previous and the current objects in the files that nothing deploys.
-    leftovers: [Vec<&'a Manifest>; 2],
+    /// The kinds of all objects in either revision, even if nothing deploys them.
+    kinds: HashSet<&'a str>,
 }
 
 impl<'a> History<'a> {
     pub fn new(change: Change<'a>, new: Revision<'a>, settings: &'a Settings) -> Self {
-        let before = Objects::by_site(change.old, |deployer| change.pairing.site(deployer));
+        let mut before = Objects::by_site(change.old, |deployer| change.pairing.site(deployer));
+        for Entry { manifest, deployer, .. } in change.old.entries.iter().filter(|_| settings.reviews) {
+            let Some(objects) = before.get_mut(change.pairing.site(deployer)) else { continue };
+            objects.used.extend(references(&manifest.value, true).iter().map(|it| it.target(&manifest.value)));
+        }
         let mut deleted: HashMap<Name, Vec<&Site>> = HashMap::new();
         for (site, Entry { manifest, .. }) in change.deleted {
             for name in names_of_binding(&manifest.value).chain([name(manifest)]) {
@@ -64,14 +70,11 @@ impl<'a> History<'a> {
                 deleted.entry(name(old)).or_default().push(site);
             }
         }
-        let leftovers = [change.old, new].map(|revision| {
-            let unused = revision.entries.iter().filter(|entry| entry.deployer.is_unused());
-            unused.map(|entry| entry.manifest).collect()
-        });
+        let kinds = change.old.entries.iter().chain(new.entries).map(|entry| name(entry.manifest)[0]).collect();
         let unplaced =
             new.entries.iter().filter(|entry| !entry.deployer.site.is_cluster && !entry.deployer.is_unreached());
         let unplaced = unplaced.map(|entry| name(entry.manifest)).collect();
-        History { change, new, settings, before, deleted, unplaced, leftovers }
+        History { change, new, settings, before, deleted, unplaced, kinds }
     }
 
     /// Explains how the change breaks a reference of the entry at `position` that does not resolve in `now`. The first
@@ -92,63 +95,41 @@ impl<'a> History<'a> {
         if !self.settings.reviews || is_accepted(self.settings, user.manifest, now.site) {
             return None;
         }
-        let old_user = self.change.previous(position);
-        let mut old_references = old_user.map(|old| references(&old.manifest.value, true)).unwrap_or_default();
-        old_references.retain(|old| old.is_like(reference));
         if exists {
             let part = reference.part.as_ref()?;
-            let old_user = old_user.unwrap_or(user);
-            let resolved = |old: &Reference| before.resolve(old_user, old) == Resolution::Found;
-            // The name of a generated object changes with its keys.
-            let is_renamed = |old: &&Reference| {
-                old.part == reference.part && !now.by_name.contains_key(&old.target(&old_user.manifest.value))
-            };
-            let had_part = resolved(reference) || old_references.iter().filter(is_renamed).any(resolved);
-            return had_part.then(|| format!("this change removes {part} from {kind} {name}"));
+            let was_missing = matches!(before.resolve(user, reference), Resolution::NoPart(_));
+            return (!was_missing).then(|| format!("after this change, {kind} {name} has no {part}"));
         }
         // An object that has left the files without being deleted is still in the cluster.
         if before.by_name.contains_key(&target) || self.may_be_unknown(target, now.site) {
             return None;
         }
-        let is_added =
-            old_user.is_none_or(|old| old_references.iter().all(|it| it.target(&old.manifest.value) != target));
-        let [old_file, file] = self.leftovers.each_ref().map(|all| definition(all, target, user.manifest));
-        // `flux::check_references` reports a source that nothing deploys.
-        let is_followed = !reference.is_setting || matches!(kind, "ConfigMap" | "Secret");
-        if let Some(file) = file.filter(|_| is_followed && (is_added || old_file.is_none())) {
-            return Some(format!(
-                "{kind} {name} is in {file}, but nothing deploys that file; list it in a kustomization"
-            ));
-        }
-        if reference.is_setting {
+        // `flux::check_references` reports an absent source, and an operator may create what its resource names.
+        let is_input = deploying_tool(&user.manifest.value).is_some() && matches!(kind, "ConfigMap" | "Secret");
+        // The cluster has what its previous objects needed. If the files have no object of a kind, it gets those elsewhere.
+        let is_provided = before.used.contains(&target)
+            || !self.kinds.contains(kind)
+            || now.may_share(target, self.new)
+            || now.in_namespace(target[1]).any(|other| may_create(&other.value, name));
+        if is_provided || reference.is_setting && !is_input {
             return None;
         }
-        let mut new_references = references(&user.manifest.value, true);
-        new_references.retain(|new| new.is_like(reference));
-        let old_user = &old_user?.manifest.value;
-        let old_targets: BTreeSet<Name> = old_references.iter().map(|old| old.target(old_user)).collect();
-        let new_targets: BTreeSet<Name> = new_references.iter().map(|new| new.target(&user.manifest.value)).collect();
-        // Positions in lists shift, so it replaces a reference only if more have gone than have resolving successors.
-        let gone = old_targets.difference(&new_targets).filter(|old| before.by_name.contains_key(*old));
-        let gone = Vec::from_iter(gone.map(|[_, namespace, old]| match *old == name {
-            true => format!("the one in the namespace {namespace}"),
-            false => (*old).to_owned(),
-        }));
-        let successors = new_targets.difference(&old_targets).filter(|new| now.by_name.contains_key(*new));
-        (!old_targets.contains(&target) && gone.len() > successors.count())
-            .then(|| format!("nothing is known to create {kind} {name}, which replaces {}", gone.join(" or ")))
+        let hint = now.similar(target).map(|similar| format!("; did you mean {similar}?")).unwrap_or_default();
+        let is_elsewhere = !["", user.manifest.value.namespace()].contains(&target[1]);
+        let place = if is_elsewhere { format!(" in the namespace {}", target[1]) } else { String::new() };
+        Some(format!("nothing is known to create {kind} {name}{place}{hint}"))
     }
 
-    /// Returns the fields and the faults of the selectors, target ports and images that matched only before the change.
+    /// Returns the fields and the faults of the selectors and the target ports that the change leaves without a match.
     pub fn mismatches(&self, position: usize, now: &Objects) -> Vec<(String, String)> {
-        let versions = self.change.previous(position).zip(self.new.entries.get(position));
-        let Some(((old, new), before)) = versions.zip(self.before.get(now.site)) else { return Vec::new() };
-        let mut found = match new.manifest.kind() {
-            "Service" if self.has_lost_pods(old.manifest, before, new.manifest, now) => {
+        let Some(new) = self.new.entries.get(position) else { return Vec::new() };
+        let previous = self.change.previous(position).map(|old| old.manifest).zip(self.before.get(now.site));
+        let mut found = match (new.manifest.kind(), previous) {
+            ("Service", _) if self.lacks_pods(previous, new.manifest, now) => {
                 vec![("spec.selector".to_owned(), "after this change, it matches no workload".to_owned())]
             }
-            "Service" => lost_target_ports(old.manifest, before, new.manifest, now),
-            _ => lost_images(old.manifest, new, now),
+            ("Service", Some((old, before))) => lost_target_ports(old, before, new.manifest, now),
+            _ => Vec::new(),
         };
         found.retain(|(field, _)| {
             !new.manifest.may_lack_value(field) && !is_accepted(self.settings, new.manifest, now.site)
@@ -156,22 +137,25 @@ impl<'a> History<'a> {
         found
     }
 
-    /// Returns whether a Service has selected a workload, and none is left that it selects or may select.
-    fn has_lost_pods(&self, old: &Manifest, before: &Objects, new: &Manifest, now: &Objects) -> bool {
+    /// Returns whether the change leaves a Service without a workload that it selects or may select.
+    fn lacks_pods(&self, previous: Option<(&Manifest, &Objects)>, new: &Manifest, now: &Objects) -> bool {
+        const SELECTOR: [&str; 2] = ["spec", "selector"];
         let namespace = new.value.namespace();
-        let selector = entries(&new.value, &["spec", "selector"]).map(|(_, value)| value.as_str().unwrap_or_default());
-        let selector = Vec::from_iter(selector);
-        let is_gone = |workload: &Manifest| {
-            now.by_name.contains_key(&name(workload)) || self.deleted.contains_key(&name(workload))
-        };
-        let may_create = |other: &Arc<Deployer>| other.site == *now.site && may_create_in(other, namespace);
-        let previous = Vec::from_iter(before.selected_by(old));
-        !selector.is_empty()
-            && !selector.into_iter().any(has_placeholder)
-            && !previous.is_empty()
-            && previous.into_iter().all(is_gone)
-            && now.selected_by(new).next().is_none()
-            && !self.new.deployers.iter().any(may_create)
+        let selector = Vec::from_iter(entries(&new.value, &SELECTOR).filter_map(|(_, value)| value.as_str()));
+        let may_deploy = |other: &Arc<Deployer>| other.site == *now.site && may_create_in(other, namespace);
+        if selector.is_empty()
+            || selector.into_iter().any(has_placeholder)
+            || now.selected_by(new).next().is_some()
+            || self.new.deployers.iter().any(may_deploy)
+        {
+            return false;
+        }
+        let selected = Vec::from_iter(previous.iter().flat_map(|(old, before)| before.selected_by(old)));
+        if selected.is_empty() {
+            let is_new = previous.is_none_or(|(old, _)| old.value.at(&SELECTOR) != new.value.at(&SELECTOR));
+            return is_new && !now.in_namespace(namespace).any(|other| has_operator_data(&other.value));
+        }
+        selected.into_iter().map(name).all(|old| now.by_name.contains_key(&old) || self.deleted.contains_key(&old))
     }
 
     /// Returns whether an object may be among those that could not be built. Helm starts their names with the release's.
@@ -186,6 +170,14 @@ impl<'a> History<'a> {
         };
         self.new.deployers.iter().any(|deployer| deployer.site == *site && may_create(deployer))
     }
+}
+
+/// Returns whether a controller may create an object of this name for another one. Operators derive the name from that of
+/// their resource, and cert-manager takes it from `secretName`.
+fn may_create(object: &Value, name: &str) -> bool {
+    let requests = |(key, value): (&str, &Value)| key == "secretName" && value.as_str() == Some(name);
+    has_operator_data(object) && name.contains(object.name())
+        || pod_spec_path(object).is_none() && nodes(object, |_, _| false).any(requests)
 }
 
 /// Finds the target ports of a Service that its Pods no longer declare. Pods need not declare any port.
@@ -211,62 +203,4 @@ fn lost_target_ports(old: &Manifest, before: &Objects, new: &Manifest, now: &Obj
         }
     }
     found
-}
-
-/// Finds the images that a kustomization no longer sets, because the change has left an entry of `images` without a match.
-fn lost_images(old: &Manifest, new: &Entry, now: &Objects) -> Vec<(String, String)> {
-    let old_entries = image_entries(old);
-    let new_entries = image_entries(new.manifest);
-    let has_result = |entry: &Value, container: &Value| {
-        let result = given(entry, &["newName"]).unwrap_or(text(entry, &["name"]));
-        repository(result) == repository(text(container, &["image"]))
-    };
-    let is_used = |entry: &Value| {
-        let built = now.by_name.values().flatten().filter(|other| other.deployer.name == new.deployer.name);
-        built.flat_map(|other| containers_of(&other.manifest.value)).any(|(_, it)| has_result(entry, it))
-    };
-    let old_containers = containers_of(&old.value);
-    let mut found = Vec::new();
-    for (field, container) in containers_of(&new.manifest.value) {
-        let Some((_, previous)) = old_containers.iter().find(|(_, it)| it.get("name") == container.get("name")) else {
-            continue;
-        };
-        let was_set = old_entries.iter().any(|entry| has_result(entry, previous));
-        let is_set = new_entries.iter().any(|entry| has_result(entry, container));
-        if !was_set || is_set || previous.get("image") == container.get("image") {
-            continue;
-        }
-        let is_affected = |entry: &Value| !old_entries.contains(&entry) || has_result(entry, previous);
-        if let Some(entry) = new_entries.iter().find(|entry| is_affected(entry) && !is_used(entry)) {
-            let [name, image] = [text(entry, &["name"]), text(container, &["image"])];
-            let fault = format!("the entry {name:?} of images matches nothing, so {image:?} is deployed as written");
-            found.push((format!("{field}.image"), fault));
-        }
-    }
-    found
-}
-
-/// Returns the entries of `images` in the kustomizations that have built an object, except those with variables.
-fn image_entries(manifest: &Manifest) -> Vec<&Value> {
-    let Origin::Kustomize { layers, .. } = &manifest.origin else { return Vec::new() };
-    let all = layers.settings.iter().flat_map(|kustomization| list(&kustomization.value, &["images"]));
-    all.filter(|entry| !text(entry, &["newName"]).contains('$')).collect()
-}
-
-/// Returns an image without its tag and its digest.
-fn repository(image: &str) -> &str {
-    let tagged = image.split('@').next().unwrap_or(image);
-    tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(tagged, |(name, _)| name)
-}
-
-/// Returns the file among `leftovers` that defines a target and is closest to its user. A kustomization may set the
-/// namespace of a file that has none, or that lies beside the user's.
-fn definition<'m>(leftovers: &[&'m Manifest], [kind, namespace, wanted]: Name, user: &Manifest) -> Option<&'m str> {
-    let is_beside = |other: &Manifest| Path::new(other.file()).parent() == Path::new(user.file()).parent();
-    let defines = |other: &&&Manifest| {
-        let [own_kind, own_namespace, own_name] = name(other);
-        [own_kind, own_name] == [kind, wanted] && (["", namespace].contains(&own_namespace) || is_beside(other))
-    };
-    let files = leftovers.iter().filter(defines).map(|other| other.file());
-    files.max_by_key(|file| shared_depth(Path::new(file), Path::new(user.file())))
 }

@@ -2,7 +2,7 @@
 
 use super::{CLAIM, Name, scoped};
 use crate::field;
-use crate::input::{pod_spec_path, type_of};
+use crate::input::{is_namespaced, pod_spec_path, type_of};
 use crate::repository::fields::{entries, given, is_true, list, scalar, text};
 use crate::unknown::has_placeholder;
 use object::Value;
@@ -17,7 +17,7 @@ pub(super) struct Reference<'a> {
     pub kind: &'a str,
     pub name: &'a str,
     pub part: Option<String>,
-    /// Whether it is a setting of Flux or Argo CD. Their builds report a target that no file defines.
+    /// Whether only a convention makes it a reference. Its controller may create the target instead of reading it.
     pub is_setting: bool,
     /// The target's namespace, if it can differ from the user's.
     namespace: Option<&'a str>,
@@ -37,12 +37,6 @@ impl<'a> Reference<'a> {
     pub fn is_indirect(&self) -> bool {
         self.field.ends_with(SUB_PATH)
     }
-
-    /// Returns whether two references differ at most in their names, their parts and their positions in lists.
-    pub fn is_like(&self, other: &Reference) -> bool {
-        let [own, others] = [&self.field, &other.field].map(|field| field.chars().filter(|c| !c.is_ascii_digit()));
-        self.kind == other.kind && own.eq(others)
-    }
 }
 
 /// Returns the required references of an object. A review has more of them.
@@ -58,7 +52,9 @@ pub(super) fn references(object: &Value, reviews: bool) -> Vec<Reference<'_>> {
         found.extend(names(object));
         found.extend(subjects(object));
         found.extend(sub_paths(object));
-        found.extend(settings(object));
+        let mut others = settings(object);
+        others.retain(|other| found.iter().all(|known| known.target(object) != other.target(object)));
+        found.extend(others);
     }
     found
 }
@@ -90,25 +86,28 @@ pub(crate) fn inputs<'a>(field: &str, value: &'a Value, namespace: &'a str) -> V
         }
         let implied =
             ["ConfigMap", "Secret"].into_iter().find(|kind| key.to_lowercase().contains(&kind.to_lowercase()));
-        if let Some(kind) = given(value, &["kind"]).or(implied)
+        if let Some(kind) = given(value, &["kind"]).or(implied).or((key == "parentRefs").then_some("Gateway"))
             && (value.get("name").is_some() || value.get("selector").is_some())
         {
             let target = [kind, given(value, &["namespace"]).unwrap_or(namespace), text(value, &["name"])];
             found.push(Input { field: field.to_owned(), target, is_optional: is_true(value, &["optional"]) });
+        } else if let Some(name) = given(value, &["secretName"]) {
+            found.push(Input {
+                field: field.to_owned(),
+                target: ["Secret", namespace, name],
+                is_optional: is_true(value, &["optional"]),
+            });
         }
         true
     });
     found
 }
 
-/// Returns the references of an object of Flux or Argo CD: its inputs, its health checks, its project, and its
-/// ServiceAccount with the bindings.
+/// Returns the references of a custom resource or an Ingress, by the conventions of their fields: its inputs, its health
+/// checks, its project, and its ServiceAccount with the bindings.
 fn settings(object: &Value) -> Vec<Reference<'_>> {
-    let group = type_of(object).0;
-    let Some(spec) = object.get("spec").filter(|_| group.ends_with(".toolkit.fluxcd.io") || group == "argoproj.io")
-    else {
-        return Vec::new();
-    };
+    let is_covered = is_namespaced(object).is_none() || type_of(object).2 == "Ingress";
+    let Some(spec) = object.get("spec").filter(|_| is_covered) else { return Vec::new() };
     let namespace = object.namespace();
     let mut needed = inputs("spec", spec, namespace);
     needed.extend(spec.get("decryption").into_iter().flat_map(|keys| inputs("spec.decryption", keys, namespace)));

@@ -1,7 +1,7 @@
 //! References to an object, a key or a port that the other objects of the same cluster lack.
 //!
 //! The server accepts such an object, and the rollout fails. A target that is absent altogether may come from an
-//! operator, so it is reported only if the change breaks the reference, or if an unused object has nearly its name.
+//! operator, so it is reported only if the change breaks or adds the reference, or if another object has nearly its name.
 
 mod change;
 mod fields;
@@ -11,7 +11,7 @@ pub(crate) use fields::{inputs, needs_of_pods};
 
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::Origin;
-use crate::input::{Manifest, type_of};
+use crate::input::{Manifest, pod_spec_path, type_of};
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
 use crate::repository::fields::{entries, given, list, scalar, text};
@@ -46,9 +46,9 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
             objects.used.extend(references.iter().map(|reference| reference.target(&entry.manifest.value)));
         }
         for ((position, entry), references) in members.iter().zip(&references) {
-            let mut warn = |field: &str, fault: String, cause| {
+            let mut warn = |field: &str, fault: String| {
                 let message = if field.is_empty() { fault } else { format!("{field}: {fault}") };
-                found.push((*position, Diagnostic::new(Severity::Warning, field, message).caused_by(cause)));
+                found.push((*position, Diagnostic::new(Severity::Warning, field, message).caused_by(Cause::Reference)));
             };
             for reference in references {
                 let fault = match objects.resolve(entry, reference) {
@@ -59,26 +59,24 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                     Resolution::NoPart(offered) => missing_part(reference, &offered),
                 };
                 let breakage = history.as_ref().and_then(|history| history.breakage(*position, reference, &objects));
-                let cause =
-                    if breakage.is_some() && settings.reviews { Cause::BrokenReference } else { Cause::Reference };
                 // The keys or ports that a target has are more helpful than the history.
                 let exists = objects.by_name.contains_key(&reference.target(&entry.manifest.value));
                 if let Some(message) = if exists { fault.or(breakage) } else { breakage.or(fault) } {
-                    warn(&reference.field, message, cause);
+                    warn(&reference.field, message);
                 }
             }
             let selector_fault = objects.selector_fault(entry.manifest);
             let history = history.as_ref().filter(|_| selector_fault.is_none());
             for (field, fault) in selector_fault.into_iter().chain(objects.rival(entry)) {
-                warn(field, fault, Cause::Reference);
+                warn(field, fault);
             }
             if settings.reviews && !is_remote(entry.manifest) {
                 let ports = undeclared_probe_ports(&entry.manifest.value).into_iter();
                 for (field, port) in ports.filter(|(field, _)| !entry.manifest.may_lack_value(field)) {
-                    warn(&field, format!("the container has no port named {port}"), Cause::BrokenReference);
+                    warn(&field, format!("the container has no port named {port}"));
                 }
                 for (field, fault) in history.iter().flat_map(|history| history.mismatches(*position, &objects)) {
-                    warn(&field, fault, Cause::BrokenReference);
+                    warn(&field, fault);
                 }
             }
         }
@@ -180,17 +178,10 @@ impl<'a> Objects<'a> {
 
     /// Explains why an absent object is probably a mistake, whatever the previous revision had.
     fn absence(&self, target @ [kind, namespace, name]: Name, revision: Revision) -> Option<String> {
-        let may_provide =
-            |other: &Entry| self::name(other.manifest) == target && other.deployer.site.may_overlap(self.site);
-        if !self.site.is_cluster || self.site.is_selection() && revision.entries.iter().any(may_provide) {
+        if !self.site.is_cluster || self.may_share(target, revision) {
             return None;
         }
-        let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
-        let unused = self.by_name.keys().filter(|other| other[..2] == target[..2] && !self.used.contains(*other));
-        let is_similar =
-            |other: &&str| (1..=(name.len() / 4).min(2)).contains(&distance(&letters(other), &letters(name)));
-        let unused = unused.map(|[.., other]| *other);
-        if let Some(similar) = unused.filter(|other| is_similar(other) || is_generated_from(other, name)).min() {
+        if let Some(similar) = self.similar(target) {
             return Some(format!("the cluster's objects have no {kind} {name}; did you mean {similar}?"));
         }
         let is_generated = |other: &Name| other[..2] == ["StatefulSet", namespace] && name.contains(other[2]);
@@ -199,6 +190,36 @@ impl<'a> Objects<'a> {
         };
         let is_missing = kind == CLAIM && !has_unknown() && !self.by_name.keys().any(is_generated);
         is_missing.then(|| format!("the cluster's objects have no {kind} {name}, so the Pod waits until it exists"))
+    }
+
+    /// Returns the name of an object that a reference to an absent one probably means: an unused one with nearly that name,
+    /// or the generated one whose hash kustomize has not added to the reference.
+    fn similar(&self, [kind, namespace, name]: Name) -> Option<&'a str> {
+        let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
+        let is_misspelt =
+            |other: &str| (1..=(name.len() / 4).min(2)).contains(&distance(&letters(other), &letters(name)));
+        let is_meant = |other: &&Name| {
+            let is_near = other[1] == namespace;
+            let is_unused = !self.used.contains(*other);
+            if is_generated_from(other[2], name) {
+                is_near || is_unused
+            } else {
+                is_near && is_unused && is_misspelt(other[2])
+            }
+        };
+        self.by_name.keys().filter(|other| other[0] == kind).filter(is_meant).map(|[.., other]| *other).min()
+    }
+
+    /// Returns whether some clusters of this selection may get an object through another selection.
+    fn may_share(&self, target: Name, revision: Revision) -> bool {
+        let provides = |other: &Entry| name(other.manifest) == target && other.deployer.site.may_overlap(self.site);
+        self.site.is_selection() && revision.entries.iter().any(provides)
+    }
+
+    /// Returns the objects of a namespace.
+    fn in_namespace(&self, namespace: &str) -> impl Iterator<Item = &'a Manifest> {
+        let neighbours = self.by_name.iter().filter(move |(name, _)| name[1] == namespace);
+        neighbours.flat_map(|(_, all)| all).map(|entry| entry.manifest)
     }
 
     /// Checks the selector and the named target ports of a Service against the workload whose name it starts with.
@@ -232,9 +253,7 @@ impl<'a> Objects<'a> {
 
     /// Returns the workloads whose Pods a Service selects.
     fn selected_by(&self, service: &Manifest) -> impl Iterator<Item = &'a Manifest> {
-        let namespace = service.value.namespace();
-        let neighbours = self.by_name.iter().filter(move |(name, _)| name[1] == namespace).flat_map(|(_, all)| all);
-        neighbours.map(|entry| entry.manifest).filter(|workload| selects(service, workload))
+        self.in_namespace(service.value.namespace()).filter(|workload| selects(service, workload))
     }
 
     /// Finds an earlier deployer that applies the same object with another specification.
@@ -289,15 +308,14 @@ fn is_built_in([kind, _, name]: Name) -> bool {
 
 /// Removes the namespace from the name of a target that all namespaces share.
 fn scoped([kind, namespace, name]: Name<'_>) -> Name<'_> {
-    let is_global = matches!(
-        kind,
-        "AppProject" | "ClusterRole" | "IngressClass" | "PriorityClass" | "RuntimeClass" | "StorageClass"
-    );
+    let is_global = kind.strip_prefix("Cluster").is_some_and(|rest| !rest.is_empty())
+        || matches!(kind, "AppProject" | "IngressClass" | "PriorityClass" | "RuntimeClass" | "StorageClass");
     [kind, if is_global { "" } else { namespace }, name]
 }
 
 fn pod_labels(workload: &Manifest) -> Option<&Map> {
-    workload.value.at(&["spec", "template", "metadata", "labels"])?.as_object()
+    let (_, template) = pod_spec_path(&workload.value).unwrap_or(&["spec", "template", "spec"]).split_last()?;
+    workload.value.at(template)?.at(&["metadata", "labels"])?.as_object()
 }
 
 fn selects(service: &Manifest, workload: &Manifest) -> bool {

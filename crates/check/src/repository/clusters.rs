@@ -170,7 +170,13 @@ pub(super) fn assemble(
     all.deduplicate();
     all.secrets.extend(declared.secrets().cloned());
     let written: Vec<&Manifest> = files.iter().flat_map(Written::manifests).collect();
-    all.findings.extend(flux::check_references(&all.manifests, &written, &listed, &installation));
+    all.findings.extend(flux::check_references(
+        &all.manifests,
+        &written,
+        &listed,
+        &installation,
+        context.sources.reviews,
+    ));
     Built { build: all, deployers: listed, read }
 }
 
@@ -255,6 +261,7 @@ impl<'a> Trees<'a> {
             match root.tool {
                 None => false,
                 Some(_) if root.is_named || is_bootstrapped(root) => true,
+                Some(_) if self.has_left_chart(root) => false,
                 Some(Tool::Flux) if parked.contains(&root.node) && !has_outside_parent => false,
                 Some(_) if directories.contains(&root.file.parent()) => true,
                 Some(tool) => (has_outside_parent || !nested.contains(&tool)) && !self.is_left_out(root),
@@ -285,6 +292,18 @@ impl<'a> Trees<'a> {
             reached.extend(others.extract_if(.., |root| parent.deployed.contains(&root.file)));
         }
         others.iter().map(|root| root.node).collect()
+    }
+
+    /// Returns whether the change has moved a deployer from a root chart that remains to a file that was no root.
+    fn has_left_chart(&self, root: &Root) -> bool {
+        let key = |root: &Root| Some(snapshot::key(self.context, &root.file));
+        let declares =
+            |root: &Root, old: &Deployer| self.below[&root.node].iter().any(|it| it.deployer.name == old.name);
+        let has_left =
+            |old: &Deployer| self.roots.iter().any(|chart| key(chart) == old.top().root_file && !declares(chart, old));
+        let previous = self.context.previous;
+        previous.iter().any(|old| old.top().chart.is_some() && declares(root, old) && has_left(old))
+            && previous.iter().all(|old| old.root_file != key(root))
     }
 
     /// Returns whether an Application of another root may deploy a root through a plugin.

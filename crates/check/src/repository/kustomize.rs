@@ -1,10 +1,10 @@
 //! Builds a planned kustomization with the user's `kustomize` or `kubectl`.
 
-use super::fields::list;
+use super::fields::{list, text};
 use super::paths;
 use super::plan::{Plan, kustomization_file};
 use super::process::{self, RunError};
-use super::{Build, Context};
+use super::{Build, Context, targets};
 use crate::finding::{Finding, Severity};
 use crate::input::files::{self, is_excluded};
 use crate::input::origin::Origin;
@@ -61,6 +61,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
             }
             if context.sources.reviews {
                 build.copied_files = plan.copied_files(&build.manifests);
+                build.findings.extend(unmatched(plan, &build.manifests).filter(|_| !is_partial));
             }
             for encrypted in build.manifests.extract_if(.., |manifest| crate::unknown::is_encrypted(manifest.kind())) {
                 build.unevaluated.push((Opaque::Values, Vec::new()));
@@ -86,6 +87,20 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
         Err(error) => build.findings.push(failure(Severity::Unreadable, &error.to_string())),
     }
     build
+}
+
+/// Reports the patches and the images that have no effect. The output cannot show that for the kinds that a patch deletes.
+fn unmatched(plan: &Plan, built: &[Manifest]) -> impl Iterator<Item = Finding> {
+    let patches = &plan.layers.patches;
+    let deleting = patches.iter().filter(|patch| text(&patch.content.value, &["$patch"]) == "delete");
+    let deleted =
+        Vec::from_iter(deleting.flat_map(|patch| [patch.target.get("kind"), patch.content.value.get("kind")]));
+    let others = patches.iter().filter(move |patch| !deleted.contains(&patch.target.get("kind")));
+    let of_patches = others.filter_map(|patch| Some((&patch.content.place, targets::mismatch(&patch.target, built)?)));
+    let images =
+        plan.layers.settings.iter().flat_map(|it| list(&it.value, &["images"]).iter().map(|entry| (&it.place, entry)));
+    let of_images = images.filter_map(|(place, entry)| Some((place, targets::unused_image(entry, built)?)));
+    of_patches.chain(of_images).map(|(place, message)| place.finding(Severity::Warning, message))
 }
 
 /// Applies the patches and images of a Flux post-renderer to the objects of a release.

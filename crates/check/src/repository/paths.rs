@@ -112,7 +112,7 @@ pub(super) fn relative(from: &Path, to: &Path) -> PathBuf {
 }
 
 /// Returns the number of leading components that two paths have in common.
-pub(crate) fn shared_depth(a: &Path, b: &Path) -> usize {
+pub(super) fn shared_depth(a: &Path, b: &Path) -> usize {
     a.components().zip(b.components()).take_while(|(a, b)| a == b).count()
 }
 

@@ -231,9 +231,12 @@ impl<'a> Declared<'a> {
         {
             let message = format!("not checked: {}", Doubt::GuessedSource.reason());
             declared.build.gap(Gap::OtherRepository, Owner::new(manifest, "spec").finding(Severity::Note, "", message));
+            declared.build.opaque(Opaque::Source, Vec::new());
             declared.sources.clear();
         }
-        if declared.sources.is_empty() && tool != Tool::ArgoSet && declared.build.gaps.is_empty() {
+        let is_explained =
+            !declared.build.gaps.is_empty() || declared.build.source_paths.iter().any(|path| path.missing.is_some());
+        if declared.sources.is_empty() && tool != Tool::ArgoSet && !is_explained {
             declared.build.opaque(Opaque::Source, Vec::new());
         }
         if flux::is_flux(manifest) {
@@ -369,6 +372,9 @@ impl<'a> Declared<'a> {
         }
         if flux.is_foreign(references) {
             let message = "not checked: the source is another repository";
+            if flux.directory(context, references).is_some() {
+                self.build.opaque(Opaque::Source, Vec::new());
+            }
             return self.build.gap(Gap::OtherRepository, owner.finding(Severity::Note, "path", message));
         }
         let source = flux.source(references, &context.names);
@@ -378,6 +384,9 @@ impl<'a> Declared<'a> {
                 let known: PathBuf = flux.path().split('/').take_while(|step| !has_placeholder(step)).collect();
                 let directory = context.names.top(flux.manifest.file()).map(|top| top.join(known));
                 self.build.opaque(Opaque::Source, Vec::from_iter(directory));
+            } else if !flux.mirrors_repository(references) || paths::within(flux.path()) == Path::new("") {
+                // An artifact can be packed from any directory, and every repository has a root.
+                self.build.opaque(Opaque::Source, Vec::new());
             }
             let severity = if flux.has_repository_files(references) { Severity::Error } else { Severity::Warning };
             let path = flux.paths(references).pop().filter(|path| *path != paths::within(flux.path()));

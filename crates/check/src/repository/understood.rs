@@ -66,7 +66,10 @@ const FIELDS: &[(&str, &str)] = &[
     ("Action", "timeout strategy remediation cleanupOnFail"),
     ("HelmChart", "chart version sourceRef valuesFile valuesFiles ignoreMissingValuesFiles"),
     ("HelmChart", "interval reconcileStrategy suspend:Hold verify:Live accessFrom:Live"),
-    ("GitRepository", "url ref:GitRef ignore include recurseSubmodules sparseCheckout interval timeout suspend:Hold"),
+    (
+        "GitRepository",
+        "url ref:GitRef ignore:Live include recurseSubmodules sparseCheckout interval timeout suspend:Hold",
+    ),
     ("GitRepository", "verify:Live"),
     ("GitRepository", "provider:Live secretRef:Live proxySecretRef:Live serviceAccountName:Live accessFrom:Live"),
     ("GitRepository", "gitImplementation"),
@@ -76,7 +79,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("OciRef", "digest semver tag"),
     ("HelmRepository", "url type interval timeout suspend:Hold insecure"),
     ("HelmRepository", "provider:Live secretRef:Live certSecretRef:Live passCredentials accessFrom:Live"),
-    ("Bucket", "bucketName endpoint region ignore interval timeout suspend:Hold insecure"),
+    ("Bucket", "bucketName endpoint region ignore:Live interval timeout suspend:Hold insecure"),
     ("Bucket", "provider:Live sts:Live secretRef:Live certSecretRef:Live proxySecretRef:Live serviceAccountName:Live"),
     ("Bucket", "accessFrom:Live"),
 ];

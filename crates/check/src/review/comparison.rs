@@ -9,7 +9,7 @@ use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool, Update};
 use crate::platform;
-use crate::repository::fields::{list, text};
+
 use crate::settings::Settings;
 use object::Value;
 use std::collections::HashSet;
@@ -52,7 +52,7 @@ impl<'a> Comparison<'a, '_> {
         let review = self.review;
         let tracked = review.new.entries.iter().filter(|entry| entry.deployer.tracks(entry.manifest));
         let applied: HashSet<_> = tracked.map(|it| (key(it.deployer), review.identity(it))).collect();
-        let confidential = self.confidential_inputs();
+
         // Their objects may have been in the previous input that could not be built.
         let failed = review.old.deployers.iter().filter(|old| old.extent == Extent::Failed);
         let repaired = failed.filter(|old| self.successors.is_affected(old));
@@ -112,17 +112,13 @@ impl<'a> Comparison<'a, '_> {
                 _ if is_sent => entry.deployer.recreation(old, new),
                 _ => None,
             };
-            let masks_inputs = confidential.contains(&entry.manifest.qualified_name())
-                || loss::may_create_data(new)
-                || review.renderings.is_unknown(before)
-                || review.renderings.is_unknown(entry);
             let manifests = [before.manifest, entry.manifest];
-            let mut fields = diff::compare(manifests, [old, new], review.secrets, masks_inputs);
+            let mut fields = diff::compare(manifests, [old, new], review.secrets);
             // An Application that is not edited can use a definition that is.
             let is_redefined = fields.is_empty() && review.renderings.is_affected(entry);
             if is_redefined {
                 match review.renderings.both(before, entry) {
-                    Some([old, new]) => fields = diff::compare(manifests, [&old, &new], review.secrets, false),
+                    Some([old, new]) => fields = diff::compare(manifests, [&old, &new], review.secrets),
                     None => self.report_uncompared(uncompared::of_controller(entry, site)),
                 }
             }
@@ -160,23 +156,6 @@ impl<'a> Comparison<'a, '_> {
                 self.record(entry, site, Action::Add, Vec::new(), None);
             }
         }
-    }
-
-    /// Returns the names of the deployers whose inputs are masked, and of the ConfigMaps with their Helm values. Those of
-    /// an ApplicationSet are shown unless they can reach a Secret, a chart or an unknown object.
-    fn confidential_inputs(&self) -> HashSet<String> {
-        let Review { old, new, .. } = self.review;
-        let entries = old.entries.iter().chain(new.entries);
-        let receivers = entries.filter(|entry| entry.manifest.kind() == "Secret" || entry.manifest.is_of_release);
-        let all = old.deployers.iter().chain(new.deployers).map(|deployer| &**deployer);
-        let direct = receivers.map(|entry| entry.deployer).chain(all.clone().filter(|it| it.extent != Extent::Whole));
-        let mut names = HashSet::new();
-        for deployer in direct.flat_map(Deployer::lineage).chain(all.filter(|it| it.tool != Tool::ArgoSet)) {
-            names.insert(deployer.name.clone());
-            let sources = list(&deployer.object, &["spec", "valuesFrom"]).iter().map(|it| text(it, &["name"]));
-            names.extend(sources.map(|name| format!("ConfigMap/{}/{name}", deployer.object.namespace())));
-        }
-        names
     }
 
     /// Lists the objects that are deleted or orphaned.

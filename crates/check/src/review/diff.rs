@@ -1,9 +1,10 @@
 //! The fields in which two versions of an object differ.
 
+use super::public::is_public;
 use crate::field;
 use crate::input::Manifest;
 use crate::input::origin::scalar_text;
-use crate::secrets::{self, MASK, Secrets, is_secret};
+use crate::secrets::{MASK, Secrets, is_secret};
 use object::{Value, json};
 use std::collections::HashSet;
 
@@ -12,7 +13,7 @@ use std::collections::HashSet;
 pub struct FieldChange {
     /// The path. The items of a list are identified by their names, if they have any.
     pub field: String,
-    /// The previous value. Of a text with several lines, only the changed part is shown.
+    /// The previous value.
     pub old: Option<String>,
     /// The current value.
     pub new: Option<String>,
@@ -85,30 +86,18 @@ fn children<'a>(path: &str, sides: Sides<'a>) -> Vec<(String, Sides<'a>)> {
     (0..length).map(|index| (format!("{path}[{index}]"), lists.map(|list| list.get(index)))).collect()
 }
 
-/// Returns the fields in which the `values` of two manifests differ, without the content of any Secret. `masks_inputs` also hides what a deploying object
-/// passes to its build.
-pub(super) fn compare(
-    [old, new]: [&Manifest; 2],
-    values: [&Value; 2],
-    secrets: &Secrets,
-    masks_inputs: bool,
-) -> Vec<FieldChange> {
-    let credentials = values.map(crate::credentials::of_output).concat();
+/// Returns the fields in which the `values` of two manifests differ. It masks each value that is not known to be public.
+pub(super) fn compare([old, new]: [&Manifest; 2], values: [&Value; 2], secrets: &Secrets) -> Vec<FieldChange> {
     let reveals = |value: &Value| {
         let forms = scalar_text(value).map(|text| [old.unknowns.restore(&text), new.unknowns.restore(&text), text]);
-        credentials.iter().any(|credential| std::ptr::eq(*credential, value))
-            || forms.iter().flatten().any(|text| secrets.are_revealed_by(text))
+        forms.iter().flatten().any(|text| secrets.are_revealed_by(text))
     };
     let change = |difference: Difference| {
         let sides = [difference.old, difference.new];
-        let is_hidden = difference.is_in_secret || masks_inputs && secrets::may_receive(&difference.field);
-        let [before, after] = match sides.map(|side| side.and_then(Value::as_str)) {
-            _ if is_hidden || sides.into_iter().flatten().any(reveals) => {
-                sides.map(|side| side.map(|_| MASK.to_owned()))
-            }
-            [Some(before), Some(after)] => changed_lines(before, after).map(|it| Some(json::to_string(&it.into()))),
-            _ => sides.map(|side| side.map(json::to_string)),
-        };
+        let is_shown = !difference.is_in_secret
+            && sides.into_iter().flatten().all(|value| is_public(&difference.field, value) && !reveals(value));
+        let show = |value| if is_shown { json::to_string(value) } else { MASK.to_owned() };
+        let [before, after] = sides.map(|side| side.map(show));
         let field = if difference.is_in_secret { secrets.mask_keys(&difference.field) } else { difference.field };
         FieldChange {
             field: old.unknowns.restore(&new.unknowns.restore(&field)),
@@ -117,12 +106,4 @@ pub(super) fn compare(
         }
     };
     differences("", values[0], values[1]).into_iter().map(change).collect()
-}
-
-/// Returns two texts without the lines that they have in common at the start and at the end.
-fn changed_lines(old: &str, new: &str) -> [String; 2] {
-    let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
-    let start = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
-    let end = old[start..].iter().rev().zip(new[start..].iter().rev()).take_while(|(a, b)| a == b).count();
-    [old, new].map(|lines| lines[start..lines.len() - end].concat())
 }

@@ -8,7 +8,7 @@ use crate::input::origin::scalar_text;
 use crate::input::path;
 use crate::repository::fields::text;
 use kinds::quantity::Quantity;
-use object::{Value, yaml};
+use object::Value;
 use std::collections::BTreeMap;
 
 /// The keys with which custom resources configure volumes. Below one of them, only a larger amount is harmless.
@@ -82,25 +82,9 @@ pub(super) fn allows_any_value(field: &str) -> bool {
     }
 }
 
-/// Returns the fields of a document and their values, without those that are harmless with any value. It also reads the
-/// Helm values in a string `values` or in a list of parameters.
-pub(super) fn essence(document: &Value) -> BTreeMap<String, Value> {
-    let mut found = BTreeMap::new();
-    let mut pending = vec![(String::new(), document)];
-    while let Some((field, value)) = pending.pop() {
-        let embedded = value.as_str().filter(|_| field.ends_with(".values")).map(|text| yaml::parse(text.as_bytes()));
-        match value {
-            Value::Object(_) if field.contains("helm.parameters[") && allows_any_value(text(value, &["name"])) => {}
-            Value::Object(fields) => pending.extend(fields.iter().map(|(key, it)| (field::child(&field, key), it))),
-            Value::Array(items) => pending.extend(items.iter().zip(0..).map(|(it, i)| (format!("{field}[{i}]"), it))),
-            _ => {
-                let content = embedded.and_then(Result::ok).unwrap_or_else(|| value.clone());
-                let leaves = field::leaves(&field, &content).into_iter().filter(|(leaf, _)| !allows_any_value(leaf));
-                found.extend(leaves.map(|(leaf, value)| (leaf, value.clone())));
-            }
-        }
-    }
-    found
+/// Returns the fields of a document and their values, without those that are harmless with any value.
+pub(super) fn essence(document: &Value) -> BTreeMap<String, &Value> {
+    field::leaves("", document).into_iter().filter(|(field, _)| !allows_any_value(field)).collect()
 }
 
 fn is_harmless(Difference { field, old, new, .. }: &Difference, retains_claims: bool) -> bool {

@@ -108,6 +108,10 @@ pub(super) fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
     if before != after && !["", "Retain"].contains(&after) && !["Delete", "Recycle"].contains(&before) {
         return Some(Loss::Data("its new reclaim policy deletes its content as soon as it has no claim".to_owned()));
     }
+    // A volume that names another claim is released, and then reclaimed.
+    if type_of(new).2 == "PersistentVolume" && old.at(&["spec", "claimRef"]) != new.at(&["spec", "claimRef"]) {
+        return Some(Loss::Unproven("spec.claimRef".to_owned()));
+    }
     // External Secrets calls a generator again when the spec, a label or an annotation changes.
     let is_regenerated = has_generator(old) && old != new;
     if old.get("spec") != new.get("spec") && may_create_data(old) || is_regenerated || redirects_deployers(old, new) {
@@ -188,7 +192,7 @@ pub(super) fn may_own_data(object: &Value) -> bool {
 }
 
 /// Returns whether an object is a custom resource whose operator may hold data for it.
-pub(super) fn has_operator_data(object: &Value) -> bool {
+pub(crate) fn has_operator_data(object: &Value) -> bool {
     has_unknown_controller(object) && may_own_data(object) || has_operator_storage(object)
 }
 

@@ -6,14 +6,15 @@ mod derivation;
 pub(crate) mod diff;
 mod edits;
 mod fate;
-mod generators;
+
 mod handover;
 mod harmless;
 pub(crate) mod loss;
 mod obstacles;
 mod prerequisites;
 mod project;
-mod quotas;
+mod public;
+
 mod renderings;
 mod uncompared;
 mod volumes;

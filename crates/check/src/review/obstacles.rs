@@ -4,14 +4,15 @@ use super::fate::Successors;
 use super::project::Projects;
 use super::waits::{self, Waits};
 use super::watched::Watched;
-use super::{Change, Review, is_accepted, names, prerequisites, quotas, volumes};
+use super::{Change, Review, is_accepted, names, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{is_crd, type_of};
 use crate::inventory::{Entry, Extent, Method, Site, Tool, Update, has_flux_option};
 use crate::proof::Judgement;
 use crate::repository::fields::{entries, given, is_true};
-use crate::unknown::has_placeholder;
+use crate::unknown::{CIPHERTEXT, has_placeholder};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use object::Value;
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -30,10 +31,13 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     let mut findings = volumes::abandoned(review, changes);
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Entry { manifest, deployer, .. } = *entry;
+        let before = review.previous(position);
+        if deployer.is_unused() && before.is_none() {
+            findings.extend(unlisted_file(review, entry));
+        }
         if deployer.is_unused() || deployer.request(manifest).update == Update::Skip {
             continue;
         }
-        let before = review.previous(position);
         let denial = projects.deny_object(entry);
         let mut warnings =
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
@@ -47,6 +51,10 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         }
         warnings.extend(absent_namespace(entry, &mut namespaces));
         warnings.extend(late.remove(&position));
+        if is_ciphertext(entry) && !before.is_some_and(is_ciphertext) {
+            warnings
+                .push(format!("{} is not known to decrypt it, so the cluster gets SOPS's ciphertext", deployer.name));
+        }
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());
@@ -60,7 +68,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         }
         let conflict = ownership_conflict(review, successors, before, entry, copies);
         let of_gap = if review.settings.require_coverage { Severity::Warning } else { Severity::Note };
-        let quota = quotas::unchecked(&quotas, before, entry).map(|message| (of_gap, message));
+        let quota = unchecked_quota(&quotas, before, entry).map(|message| (of_gap, message));
         for (severity, message) in
             warnings.into_iter().map(|message| (Severity::Warning, message)).chain(conflict).chain(quota)
         {
@@ -70,7 +78,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             findings.push(manifest.finding(Diagnostic::new(judgement.severity, "", judgement.explain(&message))));
         }
     }
-    findings.extend(unlisted_files(review));
+
     let mut known = HashSet::new();
     for old in review.old.deployers {
         let obstacles = old_projects.deny_application(old).into_iter().chain(old_waits.deadlock(old));
@@ -91,15 +99,32 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     findings
 }
 
-/// Reports the new objects that nothing deploys, although they lie beside deployed ones.
-fn unlisted_files(review: &Review) -> Vec<Finding> {
-    let directory = |entry: &Entry| Path::new(entry.manifest.file()).parent().map(Path::to_owned);
-    let in_use = review.new.entries.iter().filter(|entry| !entry.deployer.is_unreached());
-    let in_use: HashSet<_> = in_use.map(directory).collect();
-    let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
-    let unlisted = added.map(|(_, new)| new).filter(|new| new.deployer.is_unused() && in_use.contains(&directory(new)));
+/// Reports a new object that nothing deploys, although it lies beside a deployed one.
+fn unlisted_file(review: &Review, added: &Entry) -> Option<Finding> {
+    let is_namesake =
+        |old: &Entry| (old.manifest.kind(), old.manifest.name()) == (added.manifest.kind(), added.manifest.name());
+    if review.pairing.removed(review.old).any(|(_, old)| is_namesake(old)) {
+        return None;
+    }
+    let directory = Path::new(added.manifest.file()).parent();
+    let mut in_use = review.new.entries.iter().filter(|entry| !entry.deployer.is_unreached());
+    in_use.find(|entry| Path::new(entry.manifest.file()).parent() == directory)?;
+    let is_accepted = is_accepted(review.settings, added.manifest, &added.deployer.site);
+    let severity = if is_accepted { Severity::Note } else { Severity::Warning };
     let message = "it is new, but nothing deploys it; list its file in a kustomization";
-    unlisted.map(|entry| entry.manifest.finding(Diagnostic::new(Severity::Note, "", message))).collect()
+    Some(added.manifest.finding(Diagnostic::new(severity, "", message)))
+}
+
+/// Reports a new or edited object in a namespace with one of `quotas`. Only the cluster knows how much of that is in use.
+fn unchecked_quota(quotas: &[&Entry], before: Option<&Entry>, after: &Entry) -> Option<String> {
+    let object = &after.manifest.value;
+    let applies = |quota: &&&Entry| {
+        quota.deployer.site.may_overlap(&after.deployer.site) && quota.manifest.value.namespace() == object.namespace()
+    };
+    let quota = quotas.iter().find(applies)?.manifest.name();
+    before
+        .is_none_or(|old| old.manifest.value.get("spec") != object.get("spec"))
+        .then(|| format!("not checked: whether the namespace stays within ResourceQuota {quota}"))
 }
 
 /// Returns the namespaces that each cluster creates or used before. A cluster that creates none gets them elsewhere, and
@@ -168,6 +193,26 @@ fn lost_substitution(before: &Entry, after: &Entry) -> Option<String> {
     };
     let (name, _) = field::leaves("", new).into_iter().find(is_left)?;
     Some(format!("the variable in {name} is no longer substituted, so it is deployed as written"))
+}
+
+/// Returns whether a deployer applies the values that SOPS has encrypted as they are.
+fn is_ciphertext(Entry { manifest, deployer, .. }: &Entry) -> bool {
+    let object = &manifest.value;
+    let may_decrypt = match deployer.tool {
+        Tool::Flux => deployer.object.at(&["spec", "decryption"]).is_some(),
+        // A plugin of Helm can decrypt values files, and a plugin of Argo CD is a gap.
+        Tool::Argo => manifest.is_of_release,
+        Tool::User | Tool::ArgoSet | Tool::Helm => true,
+    };
+    // An operator decrypts a kind such as SopsSecret.
+    if may_decrypt || manifest.kind().starts_with("Sops") {
+        return false;
+    }
+    // A generator copies an encrypted file or its values.
+    let mut texts =
+        entries(object, &["data"]).chain(entries(object, &["stringData"])).filter_map(|(_, value)| value.as_str());
+    let decode = |text: &str| BASE64_STANDARD.decode(text.replace('\n', "")).unwrap_or_else(|_| text.into());
+    manifest.unknowns.is_encrypted || texts.any(|text| String::from_utf8_lossy(&decode(text)).contains(CIPHERTEXT))
 }
 
 /// Reports a new claim that its deployer replaces in each later rollout.

@@ -5,14 +5,14 @@
 
 use super::edits::{Edit, EditKind, Edits, changed_fields};
 use super::fate::{Fate, Successors};
-use super::{Review, generators, harmless, key, loss, volumes};
+use super::{Review, harmless, key, loss, volumes};
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, type_of};
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
-use crate::repository::fields::spec_of;
+use crate::repository::fields::{list, spec_of};
 use crate::repository::understood;
 use crate::unknown::has_placeholder;
 use object::Value;
@@ -99,11 +99,12 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     }
     // The rendering shows the effect of a value, except on the objects that a placeholder or a lookup hides.
     let is_rendered = matches!(kinds.first(), Some(Opaque::Variables | Opaque::Lookup));
-    let essence = |of: &Deployer| harmless::essence(spec_of(&of.object));
+    let has_same_essence =
+        |other: &Deployer| harmless::essence(spec_of(&other.object)) == harmless::essence(spec_of(&deployer.object));
     let is_input = |field: &str, other: &Deployer| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
         // The Applications of an ApplicationSet are deployers of their own.
         ["spec", "template", "spec", "source" | "sources", ..] => false,
-        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !is_rendered || essence(other) != essence(deployer),
+        ["spec", "values", ..] | ["spec", "source", "helm", ..] => !is_rendered || !has_same_essence(other),
         ["spec", ..] => true,
         _ => false,
     };
@@ -157,7 +158,8 @@ fn of_previous<'a>(
         let may_delete = may_delete || old.extent == Extent::Failed;
         return Some(affecting(old.opaque.first()?.description(), may_delete));
     }
-    if old.opaque.contains(&Opaque::Clusters) && !generators::only_adds(&old.object, &new.object) {
+    let [before, after] = [old, new].map(|set| list(&set.object, &["spec", "generators"]));
+    if old.opaque.contains(&Opaque::Clusters) && !before.iter().all(|generator| after.contains(generator)) {
         return Some(affecting(Opaque::Clusters.description(), may_delete));
     }
     let is_in_chart = |file: &Path| new.has_read(file) && !is_documentation(file);
@@ -426,11 +428,15 @@ fn of_files<'a>(
     for (path, states) in &edits.files {
         let Some(state) = states.last() else { continue };
         let current = review.files.get(*path).map_or(&[][..], |file| &file.deployers);
-        if let Some(old) = review.old.entries.first()
-            && states.iter().flat_map(|state| &state.deployers).any(|deployer| !current.contains(deployer))
-        {
-            let reason = affecting("a deployer of the checked paths that is declared outside them", true);
-            found.push(about_file(state, review.pairing.site(old.deployer), reason));
+        let is_redeclared =
+            states.iter().flat_map(|state| &state.deployers).any(|deployer| !current.contains(deployer));
+        // The deployer of a root and the publisher of an artifact are unknown, and both can obey these rules.
+        let subject = match files::name(path) {
+            ".sourceignore" => Some("the files of each source that has it"),
+            _ => is_redeclared.then_some("a deployer of the checked paths that is declared outside them"),
+        };
+        if let Some((subject, old)) = subject.zip(review.old.entries.first()) {
+            found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
         }
         if is_documentation(path) || deployers.iter().any(|(it, _)| reads(it, path)) {
             continue;
@@ -444,7 +450,7 @@ fn of_files<'a>(
         // A link can lead to a directory.
         let is_manifest = states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
         let risk = |reader: &&Reader| (may_read(reader.kind, is_manifest), reader.may_delete);
-        let Some(reader @ Reader { name, site, .. }) = unknown.iter().rev().max_by_key(risk) else { break };
+        let Some(reader @ Reader { name, site, .. }) = unknown.iter().rev().max_by_key(risk) else { continue };
         let (severity, reason) = match risk(&reader) {
             (true, true) => (Severity::Warning, format!("{name} may read it, and delete objects that may hold data")),
             (true, false) => (Severity::Note, format!("{name} may read it")),
@@ -467,6 +473,7 @@ pub(super) fn may_read(kind: Opaque, is_manifest: bool) -> bool {
         Opaque::OtherTool => true,
         Opaque::Source | Opaque::Generator | Opaque::Field | Opaque::Values => is_manifest,
         Opaque::Ignored
+        | Opaque::Repository
         | Opaque::Release
         | Opaque::Build
         | Opaque::Omission

@@ -2,8 +2,8 @@
 
 use super::{keywords, layout, structural};
 use crate::finding::{Cause, Diagnostic, Severity};
-use crate::input::{path, type_of};
-use crate::repository::fields::entries;
+use crate::input::type_of;
+
 use object::internal::spelling::distance;
 use object::{Value, json, yaml};
 use runtime::json_schema;
@@ -27,7 +27,6 @@ enum Schema {
     Structural {
         version: Box<schema::Version>,
         requires_status: bool,
-        source: Value,
     },
     General(Value),
 }
@@ -45,8 +44,8 @@ impl<'a> JsonSchemas<'a> {
     pub fn validate(&self, object: &Value) -> Option<Vec<Diagnostic>> {
         match &*self.lookup(type_of(object)) {
             Ok(None) => None,
-            Ok(Some(Schema::Structural { version, requires_status, source })) => {
-                Some(validate_structural(version, source, *requires_status, object.clone()))
+            Ok(Some(Schema::Structural { version, requires_status })) => {
+                Some(validate_structural(version, *requires_status, object.clone()))
             }
             Ok(Some(Schema::General(schema))) => Some(validate_general(schema, object)),
             Err(cause) => Some(vec![Diagnostic::new(Severity::Unreadable, "", cause)]),
@@ -96,16 +95,11 @@ fn read(file: &Path, (group, version, kind): Type) -> Result<Option<Schema>, Box
     let requires_status = schema.root().required().iter().any(|name| name == "status");
     let [group, version, kind] = [group, version, kind].map(str::to_owned);
     let version = schema::Version { group, version, kind, schema, ..schema::Version::default() };
-    Ok(Some(Schema::Structural { version: Box::new(version), requires_status, source: recovered }))
+    Ok(Some(Schema::Structural { version: Box::new(version), requires_status }))
 }
 
 /// Validates a create. A JSON schema has no scope and no subresources, so neither can cause an error.
-fn validate_structural(
-    version: &schema::Version,
-    source: &Value,
-    requires_status: bool,
-    mut object: Value,
-) -> Vec<Diagnostic> {
+fn validate_structural(version: &schema::Version, requires_status: bool, mut object: Value) -> Vec<Diagnostic> {
     let unknown = match version.receive(&mut object, true) {
         Ok(unknown) => unknown,
         Err(error) => return vec![Diagnostic::new(Severity::Error, "metadata", error.to_string())],
@@ -122,32 +116,21 @@ fn validate_structural(
         let is_about_format = detail.contains(" in body ") || field.starts_with("metadata");
         Diagnostic::invalid(field, detail).caused_by(if is_about_format { Cause::Other } else { Cause::CatalogRule })
     });
-    unknown.iter().map(|field| unknown_field(source, field)).chain(errors).collect()
+    unknown.iter().map(|field| unknown_field(field)).chain(errors).collect()
 }
 
 fn validate_general(schema: &Value, object: &Value) -> Vec<Diagnostic> {
     let diagnostic = |error: String| {
         let message = error.trim_start_matches(['.', ':', ' ']);
         match message.split_once(": ").filter(|_| error.starts_with('.')) {
-            Some((field, "not allowed")) => unknown_field(schema, field),
+            Some((field, "not allowed")) => unknown_field(field),
             located => Diagnostic::new(Severity::Error, located.map_or("", |(field, _)| field), message),
         }
     };
     json_schema::errors(schema, object, "").into_iter().map(diagnostic).collect()
 }
 
-fn unknown_field(schema: &Value, field: &str) -> Diagnostic {
-    let cause =
-        if is_misspelt(schema, &path::parse(field, false)) { Cause::MisspeltField } else { Cause::UnknownField };
-    Diagnostic::new(Severity::Warning, field, format!("unknown field {}", object::go::quote(field))).caused_by(cause)
-}
-
-/// Returns whether the last step of a path differs from a declared field only in case or by one edit.
-fn is_misspelt(schema: &Value, steps: &[String]) -> bool {
-    let Some((name, parents)) = steps.split_last() else { return false };
-    let parent = parents.iter().try_fold(schema, |schema, step| {
-        schema.at(&["properties", step]).or(schema.get("items")).or(schema.get("additionalProperties"))
-    });
-    let mut declared = entries(parent.unwrap_or(&Value::Null), &["properties"]);
-    declared.any(|(other, _)| distance(other, name) <= 1)
+fn unknown_field(field: &str) -> Diagnostic {
+    let message = format!("unknown field {}", object::go::quote(field));
+    Diagnostic::new(Severity::Warning, field, message).caused_by(Cause::UnlistedField)
 }

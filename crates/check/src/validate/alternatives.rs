@@ -5,16 +5,11 @@ use crate::input::type_of;
 use crate::inventory::pairing::Pairing;
 use crate::inventory::servers::{Server, defined_type};
 use crate::inventory::{Deployer, Entry, Method, Request, Update};
+use crate::repository::applies_releases;
 use crate::repository::fields::text;
-use crate::repository::installed_version;
 use object::Value;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-
-/// The first version of Flux that installs Helm releases with server-side apply.
-const HELM_APPLIES_SINCE: (u32, u32) = (2, 8);
-/// The feature gate that restores the earlier method.
-const HELM_3_GATE: &str = "UseHelm3Defaults=true";
 
 /// How a server of the check differs from the plain one.
 #[derive(Default)]
@@ -116,22 +111,15 @@ impl<'a> Reviewed<'a> {
                 && settings.at(&["spec", "install", "serverSideApply"]).is_none()
                 && text(settings, &["spec", "upgrade", "serverSideApply"]) != "disabled"
         };
-        let installations = server.members.iter().map(|position| self.entries[*position].manifest);
-        let installations =
-            installations.filter(|it| installed_version(it).is_some() || it.name() == "helm-controller");
-        let (mut versions, mut has_gate) = (Vec::new(), false);
-        for manifest in installations {
-            versions.extend(installed_version(manifest));
-            has_gate |= object::json::to_string(&manifest.value).contains(HELM_3_GATE);
-        }
-        if has_gate || versions.iter().any(|version| *version < HELM_APPLIES_SINCE) {
+        let applies = applies_releases(server.members.iter().map(|position| self.entries[*position].manifest));
+        if applies == Some(false) {
             return Vec::new();
         }
         // An upgrade keeps the method of the installation, which may have been by an earlier Flux.
         let is_proven = |position: usize| {
             let release = self.entries[position].deployer;
             let is_same = |old: &'a Arc<Deployer>| old.name == release.name && *self.pairing.site(old) == release.site;
-            !versions.is_empty() && !self.old_deployers.iter().any(is_same)
+            applies.is_some() && !self.old_deployers.iter().any(is_same)
         };
         let alternative = |is_certain: bool| Alternative {
             server: self.changed_part(server, |position| is_open(position) && is_proven(position) == is_certain),

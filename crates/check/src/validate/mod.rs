@@ -213,6 +213,7 @@ impl<'a> Check<'a> {
             !effects.changes.iter().any(|change| review::names(accepted, &change.object, &change.cluster))
                 && !all.iter().any(|it| review::names(accepted, &it.manifest.qualified_name(), &it.deployer.site.name))
                 && !deployers.iter().any(|it| review::names(accepted, &it.name, &it.home().name))
+                && !input.findings.iter().any(|it| it.file.trim_start_matches("./") == *accepted)
         });
         findings.extend(
             unused.map(|it| Finding::in_file(Severity::Warning, "--accept", 0, format!("no change is named {it}"))),
@@ -423,6 +424,7 @@ impl<'a> Check<'a> {
                 is_changed: self.previous.is_some()
                     && previous.is_none_or(|old| old.manifest.value != entry.manifest.value),
                 previous,
+                old: change.map_or(&[], |change| change.old.entries),
             };
             judged.push(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))).collect());
         }

@@ -103,7 +103,12 @@ pub(super) fn targets(
             None => has_only_values,
         };
         if !is_known && context.sources.reviews {
-            build.opaque(if target.is_some() { Opaque::Values } else { Opaque::Source }, source.named_paths());
+            let kind = match target {
+                Some(_) => Opaque::Values,
+                None if source.is_elsewhere() => Opaque::Repository,
+                None => Opaque::Source,
+            };
+            build.opaque(kind, source.named_paths());
         }
         targets.extend(target);
     }
@@ -205,6 +210,17 @@ impl Source<'_> {
             build.plugin_inputs.extend(self.named_paths());
         }
         has_plugin
+    }
+
+    /// Returns whether it is a path of another Git repository. Every repository has a root, so that needs a further sign.
+    fn is_elsewhere(&self) -> bool {
+        let Some(written) = given(self.value, &["path"]) else { return false };
+        if paths::within(written) == Path::new("") {
+            return self.git(self.value).mismatch.is_some();
+        }
+        !self.has_parameters()
+            && !text(self.value, &["repoURL"]).starts_with("oci://")
+            && self.possible_paths(written).is_empty()
     }
 
     /// Returns the files and directories that it may name. Another build can read them too, which accounts for nothing here.

@@ -21,6 +21,7 @@ pub(in crate::repository) fn check_references(
     written: &[&Manifest],
     deployers: &[Arc<Deployer>],
     installation: &Installation,
+    reviews: bool,
 ) -> Vec<Finding> {
     let users: Vec<&Manifest> = applied.iter().filter(|manifest| is_flux(manifest)).collect();
     let built: HashSet<&str> = users.iter().map(|manifest| manifest.file()).collect();
@@ -42,7 +43,10 @@ pub(in crate::repository) fn check_references(
         let absent =
             references(user).into_iter().filter_map(|(field, it)| absence(user, &field, it, &known, is_complete));
         for diagnostic in cycle(user, &known).into_iter().chain(absent) {
-            let judgement = Judgement::of(diagnostic.severity, deployer.doubt);
+            // A review excuses the ones that the previous revision has too.
+            let is_raised = reviews && diagnostic.severity == Severity::Note && !deployer.is_unreached();
+            let judgement =
+                Judgement::of(if is_raised { Severity::Warning } else { diagnostic.severity }, deployer.doubt);
             let message = judgement.explain(&diagnostic.message);
             findings.push(user.finding(Diagnostic::new(judgement.severity, &diagnostic.field, message)));
         }

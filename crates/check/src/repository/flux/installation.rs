@@ -1,8 +1,9 @@
 //! The facts that a repository reveals about its Flux installation.
 
+use super::operator::instance_spec;
 use super::{Kustomization, is_flux};
 use crate::finding::Severity;
-use crate::input::{Manifest, file, files};
+use crate::input::{Manifest, file, files, is_crd};
 use crate::parallel;
 use crate::repository::fields::text;
 use crate::repository::{Context, paths};
@@ -11,6 +12,8 @@ use std::path::{Path, PathBuf};
 
 /// The first version in which a variable that is not set fails the build.
 const STRICT_SINCE: (u32, u32) = (2, 9);
+/// The first version that installs Helm releases with server-side apply.
+const HELM_APPLIES_SINCE: (u32, u32) = (2, 8);
 /// The first version that uses server-side apply.
 const SERVER_SIDE_SINCE: (u32, u32) = (0, 18);
 
@@ -60,12 +63,8 @@ impl Installation {
 
     /// Takes the controller's feature gate from the objects. It overrides the default of the version.
     pub fn read_gate<'a>(&mut self, manifests: impl Iterator<Item = &'a Manifest>) {
-        for manifest in manifests.filter(|manifest| !crate::input::is_crd(&manifest.value)) {
-            if let Some((_, value)) =
-                object::json::to_string(&manifest.value).split_once("StrictPostBuildSubstitutions=")
-            {
-                self.strictness = [value.starts_with("true")].into();
-            }
+        if let Some(is_strict) = feature_gate(manifests, "StrictPostBuildSubstitutions") {
+            self.strictness = [is_strict].into();
         }
     }
 
@@ -81,13 +80,27 @@ impl Installation {
     }
 }
 
+/// Returns whether the Flux among a cluster's objects installs Helm releases with server-side apply, if they reveal that.
+pub(crate) fn applies_releases<'a>(manifests: impl Iterator<Item = &'a Manifest> + Clone) -> Option<bool> {
+    let controllers = manifests.clone().filter(|it| instance_spec(it).is_some() || it.name() == "helm-controller");
+    if feature_gate(controllers, "UseHelm3Defaults") == Some(true) {
+        return Some(false);
+    }
+    manifests.filter_map(installed_version).min().map(|version| version >= HELM_APPLIES_SINCE)
+}
+
+/// Returns the last value that some objects give to a feature gate.
+fn feature_gate<'a>(manifests: impl Iterator<Item = &'a Manifest>, name: &str) -> Option<bool> {
+    let assignment = format!("{name}=");
+    let texts = manifests.filter(|it| !is_crd(&it.value)).map(|it| object::json::to_string(&it.value));
+    texts.filter_map(|text| Some(text.split_once(&assignment)?.1.starts_with("true"))).last()
+}
+
 /// Returns the major and the minor version of the Flux that an object installs.
-pub(crate) fn installed_version(manifest: &Manifest) -> Option<(u32, u32)> {
+fn installed_version(manifest: &Manifest) -> Option<(u32, u32)> {
     let version = match (manifest.kind(), manifest.name()) {
         ("Deployment", "kustomize-controller") => manifest.value.label("app.kubernetes.io/version")?,
-        ("FluxInstance", _) => text(&manifest.value, &["spec", "distribution", "version"]),
-        ("HelmRelease", _) => text(&manifest.value, &["spec", "values", "instance", "distribution", "version"]),
-        _ => return None,
+        _ => text(instance_spec(manifest)?, &["distribution", "version"]),
     };
     let mut numbers = version.trim_start_matches('v').split('.').map(|number| number.parse::<u32>().ok());
     Some((numbers.next()??, numbers.next()??))

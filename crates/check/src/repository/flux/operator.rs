@@ -1,4 +1,4 @@
-//! The GitRepository and the Kustomization that Flux Operator creates for the `spec.sync` of a FluxInstance.
+//! The source and the Kustomization that Flux Operator creates for the `spec.sync` of a FluxInstance.
 //!
 //! They take the place of the `gotk-sync.yaml` of a bootstrap.
 
@@ -6,15 +6,31 @@ use super::OWN_SOURCE;
 use crate::input::origin::Origin;
 use crate::input::{Manifest, type_of};
 use crate::repository::fields::{given, list, text};
-use crate::repository::{Context, kustomize};
+use crate::repository::{Context, kustomize, paths};
 use object::{Value, map, yaml};
 
-/// Returns whether an object is a FluxInstance that syncs a Git repository, and is not the output of a chart.
+/// Returns whether an object declares a FluxInstance that syncs a directory, and is not the output of a chart.
 pub(in crate::repository) fn syncs(context: &Context<'_>, manifest: &Manifest) -> bool {
-    matches!(type_of(&manifest.value), ("fluxcd.controlplane.io", _, "FluxInstance"))
-        && text(&manifest.value, &["spec", "sync", "kind"]) == "GitRepository"
+    let Some(sync) = instance_spec(manifest).and_then(|spec| spec.get("sync")) else { return false };
+    // The root of an artifact can be any directory of the repository.
+    let has_path = source_kind(sync) == "GitRepository" || paths::within(text(sync, &["path"])).file_name().is_some();
+    has_path
+        && given(sync, &["url"]).is_some()
         && matches!(manifest.origin, Origin::File | Origin::Kustomize { .. })
         && context.follows_all()
+}
+
+/// Returns the spec of a FluxInstance, or the values from which the chart `flux-instance` renders one.
+pub(super) fn instance_spec(manifest: &Manifest) -> Option<&Value> {
+    match type_of(&manifest.value) {
+        ("fluxcd.controlplane.io", _, "FluxInstance") => manifest.value.get("spec"),
+        ("helm.toolkit.fluxcd.io", _, "HelmRelease") => manifest.value.at(&["spec", "values", "instance"]),
+        _ => None,
+    }
+}
+
+fn source_kind(sync: &Value) -> &str {
+    given(sync, &["kind"]).unwrap_or("GitRepository")
 }
 
 /// Returns the objects that the operator creates for the FluxInstances among `manifests`, unless those are among them
@@ -28,9 +44,11 @@ pub(in crate::repository) fn sync_objects(context: &Context<'_>, manifests: &[Ma
 
 /// Returns the objects of one FluxInstance, or `None` if its patches cannot be applied.
 fn of_instance(context: &Context<'_>, instance: &Manifest) -> Option<Vec<Manifest>> {
-    let setting = |key| text(&instance.value, &["spec", "sync", key]);
+    let settings = instance_spec(instance)?;
+    let sync = settings.get("sync")?;
+    let setting = |key| text(sync, &[key]);
     let namespace = given(&instance.value, &["metadata", "namespace"]).unwrap_or(OWN_SOURCE);
-    let name = given(&instance.value, &["spec", "sync", "name"]).unwrap_or(namespace);
+    let name = given(sync, &["name"]).unwrap_or(namespace);
     let object = |api_version: &str, kind: &str, spec| {
         let metadata = map! { "name" => name, "namespace" => namespace };
         Manifest {
@@ -40,11 +58,13 @@ fn of_instance(context: &Context<'_>, instance: &Manifest) -> Option<Vec<Manifes
             ..instance.clone()
         }
     };
-    let source = map! { "url" => setting("url"), "ref" => map! { "name" => setting("ref") } };
-    let source_ref = map! { "kind" => "GitRepository", "name" => name };
+    let kind = source_kind(sync);
+    let revision = if kind == "GitRepository" { "name" } else { "tag" };
+    let source = map! { "url" => setting("url"), "ref" => map! { revision => setting("ref") } };
+    let source_ref = map! { "kind" => kind, "name" => name };
     let spec = map! { "interval" => "10m0s", "path" => setting("path"), "prune" => true, "sourceRef" => source_ref };
     let mut objects = vec![
-        object("source.toolkit.fluxcd.io/v1", "GitRepository", source),
+        object("source.toolkit.fluxcd.io/v1", kind, source),
         object("kustomize.toolkit.fluxcd.io/v1", "Kustomization", spec),
     ];
     // Most patches are for Flux's controllers. One without a target would fail here, because they are absent.
@@ -52,7 +72,7 @@ fn of_instance(context: &Context<'_>, instance: &Manifest) -> Option<Vec<Manifes
         let content = yaml::parse(text(patch, &["patch"]).as_bytes()).unwrap_or_default();
         patch.get("target").is_some() || objects.iter().any(|object| object.kind() == type_of(&content).2)
     };
-    let patches = list(&instance.value, &["spec", "kustomize", "patches"]).iter().filter(may_apply);
+    let patches = list(settings, &["kustomize", "patches"]).iter().filter(may_apply);
     let patches = Vec::from_iter(patches.cloned());
     if !patches.is_empty() {
         let options = map! { "patches" => patches }.into();

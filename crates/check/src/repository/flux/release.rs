@@ -137,6 +137,7 @@ impl<'a> Reader<'a> {
             self.context.names.find(manifest.file(), &[path], |it| is_plausible && it.join("Chart.yaml").is_file());
         if let Some(((_, directory), reason)) = found.as_ref().zip(source.mismatch) {
             self.build.configured_charts.insert(directory.clone());
+            self.build.opaque(Opaque::Source, Vec::new());
             self.owner.skip(Gap::OtherRepository, "chart.spec.chart", reason, self.build);
             return None;
         }

@@ -1,7 +1,7 @@
 //! The `Chart.lock` of a local chart.
 
 use super::stage::read;
-use crate::field::escape_html;
+
 use crate::repository::fields::{entries, list, text};
 use crate::repository::{Context, cache, wildcard};
 use object::{Value, json};
@@ -27,7 +27,9 @@ pub(super) fn is_out_of_sync(lock: &Value, metadata: &Value) -> bool {
     let encode_all =
         |file: &Value| Some(list(file, &["dependencies"]).iter().map(encode).collect::<Option<Vec<_>>>()?.join(","));
     encode_all(metadata).zip(encode_all(lock)).is_some_and(|(declared, locked)| {
-        let digest = cache::digest(escape_html(&format!("[[{declared}],[{locked}]]")).as_bytes());
+        // Go's JSON encoder escapes these characters.
+        let encoded = format!("[[{declared}],[{locked}]]").replace('<', "\\u003c").replace('>', "\\u003e");
+        let digest = cache::digest(encoded.replace('&', "\\u0026").as_bytes());
         text(lock, &["digest"]) != format!("sha256:{digest}")
     })
 }

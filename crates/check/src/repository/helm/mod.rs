@@ -30,7 +30,7 @@ use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::input::place::{Fragment, Place};
 use crate::inventory::{Packaging, Tool};
-use crate::unknown::Unknowns;
+use crate::unknown::{CIPHERTEXT, Unknowns};
 use object::{Value, json, yaml};
 use std::path::PathBuf;
 
@@ -218,7 +218,7 @@ impl Release {
         let bytes = std::fs::read(&file).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let is_opaque = text.starts_with("\0GITCRYPT");
-        let Some(owner) = self.owner.as_ref().filter(|_| is_opaque || text.contains("ENC[AES256_GCM,")) else {
+        let Some(owner) = self.owner.as_ref().filter(|_| is_opaque || text.contains(CIPHERTEXT)) else {
             return self.values.push(Values::File(file));
         };
         build.gap(Gap::PartialValues, owner.finding(Severity::Note, field, "not checked: an encrypted values file"));

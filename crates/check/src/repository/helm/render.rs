@@ -8,8 +8,9 @@ use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files, qualified_name, type_of};
 use crate::inventory::phase::Phase;
 use crate::inventory::{Opaque, Packaging, Tool};
+use crate::repository::fields::{add_metadata, list};
 use crate::repository::process::RunError;
-use crate::repository::{Build, Context, kustomize, paths};
+use crate::repository::{Build, Context, kustomize, paths, targets};
 use crate::review::loss::is_data;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
@@ -379,6 +380,12 @@ impl<'a> Rendering<'a> {
                 return None;
             };
             let is_partial = self.release.lacks_values() || !self.missing.is_empty();
+            if self.inspects_chart && !is_partial {
+                let patches = list(kustomization, &["patches"]).iter();
+                for message in patches.filter_map(|patch| targets::mismatch(patch.get("target")?, &manifests)) {
+                    self.report(Severity::Warning, &message);
+                }
+            }
             let report = |error: RunError| {
                 let message = format!("the post-renderer failed: {error}");
                 match error {
@@ -390,7 +397,7 @@ impl<'a> Rendering<'a> {
             manifests = kustomize::transform(context, &program, manifests, kustomization).map_err(report).ok()?;
         }
         for manifest in &mut manifests {
-            crate::repository::fields::add_metadata(release.common_metadata.as_ref(), &mut manifest.value);
+            add_metadata(release.common_metadata.as_ref(), &mut manifest.value);
         }
         Some(manifests)
     }

@@ -299,24 +299,6 @@ fn a_malformed_file_of_settings_fails_the_build() {
 }
 
 #[test]
-#[ignore = "needs helm"]
-fn a_sentence_in_an_application_may_be_an_instruction() {
-    let template = CONFIG_MAP.replace("settings", "settings, labels: {domain: '{{ .Values.domain }}'}");
-    for (value, severity) in [("enter your domain here", "warning"), ("my domain", "error")] {
-        let application =
-            with_options(&format!("helm: {{valuesObject: {{domain: {value}}}}}")).replace("path: apps", "path: chart");
-        let root = repository(&[CHART, (TEMPLATE, &template), ("shop.yaml", &application)]);
-        let inventory = read_repository(&Sources { reviews: false, ..sources(root.path()) });
-        let report = run(&inventory, None, &Settings::default()).unwrap().json(&inventory.coverage);
-        assert_eq!(severities(&report, "a valid label"), [severity], "{report}");
-
-        let valid = application.replace(value, "shop");
-        let report = review(&[CHART, (TEMPLATE, &template), ("shop.yaml", &valid)], &[("shop.yaml", &application)]);
-        assert_eq!(severities(&report, "a valid label"), ["error"], "{report}");
-    }
-}
-
-#[test]
 #[ignore = "needs kubectl"]
 fn only_the_source_of_a_replacement_affects_unknown_objects() {
     let rule = "{source: {kind: ConfigMap, name: settings, fieldPath: data.a}, targets: [{select: {kind: Other}}]}";

@@ -52,7 +52,7 @@ fn a_copy_for_other_clusters_is_a_new_object() {
 fn a_claim_may_come_from_any_overlapping_selection() {
     for (labels, is_missing) in [("", false), ("zone: a", false), ("env: prod, zone: a", false), ("env: test", true)] {
         let (files, pod) = ([("one/b.yaml", CLAIM)], mounting_pod());
-        expect(&review_beside_prod(labels, &files, &[("prod/b.yaml", &pod)]), "the Pod waits", is_missing);
+        expect(&review_beside_prod(labels, &files, &[("prod/b.yaml", &pod)]), "PersistentVolumeClaim data", is_missing);
         let report = review_beside_prod(labels, &[files[0], ("prod/b.yaml", &pod)], &[("one/b.yaml", "")]);
         expect(&report, "this change removes PersistentVolumeClaim", !is_missing);
     }

@@ -66,10 +66,14 @@ fn removing_one_of_two_cluster_generators_deletes_objects() {
 }
 
 #[test]
-fn an_edit_to_generators_with_placeholders_is_unknown_unless_it_only_adds() {
+fn an_edit_to_generators_with_placeholders_is_unknown_unless_it_adds_a_generator() {
     let matrix = "{matrix: {generators: [{clusters: {values: {a: one}}}, {list: {elements: [{b: c}]}}]}}";
     expect(&review_generators(matrix, &matrix.replace("one", "two")), "not compared: ApplicationSet", true);
-    expect(&review_generators(matrix, &matrix.replace("{b: c}", "{b: c}, {b: d}")), "not compared", false);
+    expect(
+        &review_generators(matrix, &format!("{matrix}, {{list: {{elements: [{{name: d}}]}}}}")),
+        "not compared",
+        false,
+    );
     for overlay in ["{list: {elements: [{server: a, b: c}]}}", "{clusters: {selector: {matchLabels: {a: b}}}}"] {
         let merge = format!(
             "{{merge: {{mergeKeys: [server], generators: [{{clusters: {{values: {{a: one}}}}}}, {overlay}]}}}}"

@@ -236,3 +236,21 @@ fn an_application_without_a_namespace_is_in_that_of_argo_cd() {
     expect(&review(&files, &[("a.yaml", &named)]), "recreate", false);
     expect(&review(&files, &[("a.yaml", &named.replace("namespace: argocd", "namespace: team"))]), "data loss", true);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn an_application_that_leaves_a_root_chart_is_not_added() {
+    let application = with_finalizer(APPLICATION);
+    let other = application.replace("shop", "web").replace("apps", "web");
+    let files = [
+        CHART,
+        ("chart/values-prod.yaml", "a: b"),
+        (TEMPLATE, &application),
+        ("chart/templates/b.yaml", &other),
+        ("apps/a.yaml", CLAIM),
+        ("web/a.yaml", CONFIG_MAP),
+    ];
+    let report = review(&files, &[(TEMPLATE, ""), ("parked/a.yaml", &application)]);
+    expect(&report, "data loss", true);
+    expect(&report, r#""action":"add""#, false);
+}

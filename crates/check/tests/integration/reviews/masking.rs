@@ -23,7 +23,7 @@ fn helm_values_and_the_copies_of_credentials_are_masked() {
     let template = format!("{CONFIG_MAP}data: {{ {data} size: 'is {{{{ len .Values }}}}' }}");
     let edited = format!("{RELEASE}  values: {values}");
     let report = review(&[CHART, (TEMPLATE, &template), ("release.yaml", RELEASE)], &[("release.yaml", &edited)]);
-    expect(&report, "is 4", true);
+    expect(&report, "data.size", true);
     for value in ["swordfish", "barracuda", "mackerel", "sturgeon"] {
         expect(&report, value, false);
     }
@@ -267,8 +267,7 @@ fn connection_strings_and_bearer_tokens_are_masked() {
         ("web:VALUE@sha256:12ab", false),
         ("mailto:VALUE@example.com", false),
     ] {
-        let [old, new] = ["swordfish", "barracuda"]
-            .map(|value| format!("{CONFIG_MAP}data: {{a: '{}'}}", form.replace("VALUE", value)));
+        let [old, new] = ["swordfish", "barracuda"].map(|value| JOB.replace("web:1", &form.replace("VALUE", value)));
         let report = review(&[("map.yaml", &old)], &[("map.yaml", &new)]);
         expect(&report, "swordfish", !is_masked);
         expect(&report, "barracuda", !is_masked);
@@ -282,11 +281,10 @@ fn an_escaped_value_of_a_secret_is_masked() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: vars, namespace: shop},
         stringData: {values.yaml: 'v: k3y&a b<c&d'}}";
     for function in ["urlquery", "toJson"] {
-        let copy = format!("{CONFIG_MAP}data: {{a: 'x {{{{ {function} .Values.v }}}}'}}");
-        let old = format!("{CONFIG_MAP}data: {{a: x}}");
+        let copy = JOB.replace("web:1", &format!("x{{{{ {function} .Values.v }}}}"));
         let report =
-            review(&[CHART, ("shop.yaml", &release), ("s.yaml", secret), (TEMPLATE, &old)], &[(TEMPLATE, &copy)]);
-        expect(&report, "data.a", true);
+            review(&[CHART, ("shop.yaml", &release), ("s.yaml", secret), (TEMPLATE, JOB)], &[(TEMPLATE, &copy)]);
+        expect(&report, "[name=a].image", true);
         expect(&report, "k3y", false);
     }
 }
@@ -300,4 +298,26 @@ fn the_bytes_of_an_invalid_env_file_are_masked() {
     let report = compare(old.path(), new.path());
     expect(&report, "invalid utf8", true);
     expect(&report, "116 111 112", false);
+}
+
+#[test]
+fn only_the_values_of_known_fields_are_shown() {
+    let job = |field: &str| JOB.replace("name: a,", &format!("name: a, {field},"));
+    let widget = |spec: &str| format!("{{apiVersion: a.example/v1, kind: A, metadata: {{name: a}}, spec: {spec}}}");
+    for (object, is_shown) in [
+        (format!("{CONFIG_MAP}data: {{a.xml: '<password>VALUE</password>'}}"), false),
+        (format!("{CONFIG_MAP}data: {{name: VALUE}}"), false),
+        (job("env: [{name: HOOK, value: 'https://chat.example/VALUE'}]"), false),
+        (job("command: [mysql, -pVALUE]"), false),
+        (job("livenessProbe: {httpGet: {port: 80, path: '/?a=VALUE'}}"), false),
+        (widget("{license: VALUE}"), false),
+        (widget("{env: {HOOK_PATH: VALUE}}"), false),
+        (widget("{secretName: VALUE}"), true),
+        (job("env: [{name: A, valueFrom: {secretKeyRef: {name: a, key: VALUE}}}]"), true),
+        (JOB.replace("web:1", "web:VALUE"), true),
+        (CONFIG_MAP.replace('}', ", labels: {a: VALUE}}"), true),
+    ] {
+        let [old, new] = ["swordfish", "barracuda"].map(|value| object.replace("VALUE", value));
+        expect(&review(&[("a.yaml", &old)], &[("a.yaml", &new)]), "barracuda", is_shown);
+    }
 }

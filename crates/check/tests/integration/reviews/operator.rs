@@ -59,3 +59,23 @@ fn the_patches_of_an_instance_apply_to_its_kustomization() {
         expect(&report, "Kustomization/flux-system/flux-system", true);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_values_of_a_chart_and_an_artifact_are_followed_too() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: flux, namespace: flux-system}
+spec:
+  chartRef: {kind: OCIRepository, name: flux-instance}
+  values: {instance: {sync: {url: 'https://git.example/fleet', path: clusters/prod}}}
+";
+    for instance in [release, &INSTANCE.replace("GitRepository", "OCIRepository")] {
+        for location in LOCATIONS {
+            let review = |edit| review_with((location, instance), &[edit]);
+            expect(&review(("README.md", "text")), r#""changes":[]"#, true);
+            expect(&review((".sourceignore", "clusters/prod/apps.yaml")), "data loss", true);
+            expect(&review(("clusters/prod/extra/a.yaml", CONFIG_MAP)), "namespace not specified", true);
+        }
+    }
+}

@@ -37,3 +37,10 @@ fn a_source_that_is_not_built_may_have_applications_that_prune() {
     let report = review_path("clusters/root.yaml", &[("apps/a.yaml", CLAIM)], &[("apps/a.yaml", CONFIG_MAP)]);
     assert_eq!(severities(&report, "may read it"), ["warning"], "{report}");
 }
+
+#[test]
+fn the_removal_of_an_outside_deployer_is_found_among_other_edits() {
+    let edits = [("a.txt", "text"), ("children/shop.yaml", CONFIG_MAP)];
+    let report = review_path("apps", &[("apps/a.yaml", CLAIM)], &edits);
+    assert_eq!(severities(&report, "declared outside them"), ["warning"], "{report}");
+}

@@ -59,11 +59,9 @@ fn deleting_an_object_in_use_is_a_warning() {
 fn a_name_that_replaces_a_known_one_must_resolve() {
     let old = web("serviceAccountName: robot", "");
     let other = ACCOUNT.replace("robot", "worker");
-    for (name, message) in [
-        ("runner", Some("nothing is known to create ServiceAccount runner, which replaces robot")),
-        ("worker", None),
-        ("default", None),
-    ] {
+    for (name, message) in
+        [("runner", Some("nothing is known to create ServiceAccount runner")), ("worker", None), ("default", None)]
+    {
         let new = old.replace("robot", name);
         expect_warning(&edit(APPLICATION, &[&old, ACCOUNT, &other], &[&new, ACCOUNT, &other]), message);
     }
@@ -71,16 +69,113 @@ fn a_name_that_replaces_a_known_one_must_resolve() {
 }
 
 #[test]
-fn an_added_reference_replaces_none() {
-    let user = |names: &[&str]| {
-        let sources = Vec::from_iter(names.iter().map(|name| format!("{{configMapRef: {{name: {name}}}}}")));
-        web("", &format!("envFrom: [{}]", sources.join(", ")))
-    };
-    let old = [user(&["first"]), config_map("first", "")];
-    for name in ["first", "second"] {
-        let new = [user(&["external", name]), config_map(name, "")];
-        expect_warning(&edit(APPLICATION, &[&old[0], &old[1]], &[&new[0], &new[1]]), None);
+fn an_added_reference_needs_a_creator() {
+    let user = web("", "envFrom: [{secretRef: {name: db-app}}]");
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: other}}";
+    let custom = |kind, spec| format!("{{apiVersion: {kind}, metadata: {{name: db}}, spec: {spec}}}");
+    for (neighbour, message) in [
+        (CONFIG_MAP.to_owned(), Some("nothing is known to create Secret db-app")),
+        (custom("monitoring.coreos.com/v1, kind: PodMonitor", "{}"), Some("nothing is known to create Secret db-app")),
+        (custom("db.example/v1, kind: Database", "{}"), None),
+        (custom("cert-manager.io/v1, kind: Certificate", "{secretName: db-app}"), None),
+        (user.replace("name: web", "name: worker"), None),
+    ] {
+        expect_warning(&edit(APPLICATION, &[secret, &neighbour], &[secret, &neighbour, &user]), message);
     }
+    // The files have no Secrets, so the cluster gets them by other means.
+    expect_warning(&edit(APPLICATION, &[CONFIG_MAP], &[CONFIG_MAP, &user]), None);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_reference_to_a_generated_object_needs_its_hash() {
+    let user = web("", "envFrom: [{configMapRef: {name: cfg}}]");
+    let generator = "{resources: [a.yaml], configMapGenerator: [{name: cfg, literals: [a=b]}]}";
+    let other = APPLICATION.replace("shop", "other").replace("apps", "other");
+    let files = [
+        ("apps/kustomization.yaml", generator),
+        ("apps/a.yaml", &user),
+        ("shop.yaml", APPLICATION),
+        ("other.yaml", &other),
+        ("other/a.yaml", ACCOUNT),
+    ];
+    let worker = user.replace("name: web", "name: worker");
+    expect_warning(&review(&files, &[("other/b.yaml", &worker)]), Some("did you mean cfg-"));
+    let elsewhere = user.replace("name: web", "name: web, namespace: shop");
+    expect_warning(&review(&files[..2], &[("apps/a.yaml", &elsewhere)]), Some("did you mean cfg-"));
+}
+
+#[test]
+fn a_new_selector_must_match_a_workload() {
+    let service =
+        "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {a: b}, ports: [{port: 80}]}}";
+    let wrong = service.replace("a: b", "a: c");
+    let unrelated = wrong.replace("web", "shop");
+    let workload = web("", "");
+    let operator = "{apiVersion: db.example/v1, kind: Database, metadata: {name: db}}";
+    let pod =
+        "{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {a: c}}, spec: {containers: [{name: a, image: a}]}}";
+    for (old, new, message) in [
+        (service, &wrong, Some("matches no workload")),
+        (CONFIG_MAP, &unrelated, Some("matches no workload")),
+        (&unrelated, &unrelated, None),
+    ] {
+        let files = [("a.yaml", old), ("b.yaml", &workload)];
+        expect_warning(&review(&files, &[("a.yaml", new)]), message);
+    }
+    for neighbour in [operator, pod] {
+        expect_warning(&edit(APPLICATION, &[neighbour], &[neighbour, &unrelated]), None);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_new_dependency_or_source_must_exist() {
+    let flux = FLUX.replace("  postBuild: {substituteFrom: [{kind: Secret, name: vars}]}\n", "");
+    let edited = flux.replace("name: flux-system", "name: absent");
+    let files = [("flux.yaml", &*flux), ("apps/a.yaml", CONFIG_MAP)];
+    let [old, new] = [repository(&files), repository(&[files[1], ("flux.yaml", &edited)])];
+    let [old, new] = [&old, &new].map(|root| read_repository(&sources(root.path())));
+    for (previous, accepted, expected) in
+        [(&old, None, "warning"), (&old, Some("Kustomization/shop/apps"), "note"), (&new, None, "note")]
+    {
+        let accepted = Vec::from_iter(accepted.map(str::to_owned));
+        let report = run(&new, Some(previous), &Settings { reviews: true, accepted, ..Settings::default() }).unwrap();
+        assert_eq!(severities(&report.json(&new.coverage), "Flux waits until it exists"), [expected]);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_target_of_a_patch_must_match() {
+    let kustomization = |target: &str| {
+        let patch = "'- {op: add, path: /spec/replicas, value: 2}'";
+        format!("{{resources: [a.yaml], namePrefix: x-, patches: [{{target: {{{target}}}, patch: {patch}}}]}}")
+    };
+    let (workload, old) = (web("", ""), kustomization("name: web"));
+    let files = [("a.yaml", &*workload), ("kustomization.yaml", &old)];
+    let message = Some("no object matches its target");
+    expect_warning(&review(&files, &[("a.yaml", &workload.replace("name: web", "name: web-2"))]), message);
+    for (target, message) in [
+        ("kind: Deployment, name: wbe", message),
+        ("kind: Deploymnet", message),
+        ("name: web, namespace: shop", message),
+        ("labelSelector: a=c", message),
+        ("group: apps, kind: Deployment, name: w.*", None),
+        ("kind: StatefulSet", None),
+    ] {
+        expect_warning(&review(&files, &[("kustomization.yaml", &kustomization(target))]), message);
+    }
+}
+
+#[test]
+#[ignore = "needs helm and kubectl"]
+fn the_target_of_a_post_renderer_must_match() {
+    let patch = "{target: {name: settings}, patch: '- {op: add, path: /data, value: {}}'}";
+    let release = format!("{RELEASE}  postRenderers: [{{kustomize: {{patches: [{patch}]}}}}]");
+    let files = [CHART, ("shop.yaml", &release), (TEMPLATE, CONFIG_MAP)];
+    let report = review(&files, &[(TEMPLATE, &CONFIG_MAP.replace("settings", "other"))]);
+    expect_warning(&report, Some("no object matches its target"));
 }
 
 #[test]
@@ -90,7 +185,7 @@ fn a_renamed_generator_breaks_its_references() {
     let old = "{resources: [a.yaml], configMapGenerator: [{name: cfg, literals: [a=b]}]}";
     let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &user), ("apps/kustomization.yaml", old)];
     for files in [&files[..], &files[1..]] {
-        for (from, to, message) in [("cfg", "settings", Some("to create ConfigMap cfg,")), ("a=b", "a=c", None)] {
+        for (from, to, message) in [("cfg", "settings", Some("to create ConfigMap cfg")), ("a=b", "a=c", None)] {
             expect_warning(&review(files, &[("apps/kustomization.yaml", &old.replace(from, to))]), message);
         }
     }
@@ -102,7 +197,7 @@ fn removing_the_last_key_is_a_warning() {
     let user = web("", &format!("env: [{}, {}]", variable("c"), variable("stub")));
     let (full, empty, stub) = (config_map("c", "k: v"), config_map("c", ""), config_map("stub", ""));
     let generated = empty.replace("a: b", "replicate-from: other");
-    for (new, message) in [(&empty, Some("removes k from ConfigMap c")), (&full, None), (&generated, None)] {
+    for (new, message) in [(&empty, Some("ConfigMap c has no k")), (&full, None), (&generated, None)] {
         expect_warning(&edit(APPLICATION, &[&user, &full, &stub], &[&user, new, &stub]), message);
     }
 }
@@ -115,7 +210,7 @@ fn a_sub_path_names_a_key() {
         ("name: c", "a.yaml", None),
         ("name: c, optional: true", "b.yaml", None),
         ("name: c, items: [{key: a.yaml, path: b.yaml}]", "b.yaml", None),
-        ("name: external", "b.yaml", None),
+        ("name: external", "b.yaml", Some("nothing is known to create ConfigMap external")),
     ] {
         let mount = format!("volumeMounts: [{{name: v, mountPath: /a, subPath: {path}}}]");
         let user = web(&format!("volumes: [{{name: v, configMap: {{{volume}}}}}]"), &mount);
@@ -137,15 +232,14 @@ fn a_probe_names_a_port_of_its_container() {
 fn a_target_must_be_listed_in_a_kustomization() {
     let (plain, user) = (web("", ""), web("", "envFrom: [{configMapRef: {name: settings}}]"));
     let (target, listed) = (("apps/b.yaml", CONFIG_MAP), ("apps/kustomization.yaml", "resources: [a.yaml, b.yaml]"));
-    let message = Some("b.yaml, but nothing deploys that file");
+
     let base =
         [("shop.yaml", APPLICATION), ("apps/kustomization.yaml", "resources: [a.yaml]"), ("apps/a.yaml", &plain)];
     let reference = ("apps/a.yaml", user.as_str());
     for base in [&base[..], &base[1..]] {
         for (merged, edits, message) in [
-            (&[][..], &[reference, target][..], message),
-            (&[target], &[reference], message),
-            (&[reference], &[target], message),
+            (&[target][..], &[reference][..], Some("nothing is known to create ConfigMap settings")),
+            (&[reference], &[target], Some("nothing deploys it")),
             (&[reference, target], &[], None),
             (&[target], &[reference, listed], None),
         ] {
@@ -164,10 +258,10 @@ fn a_subject_that_replaces_a_known_one_must_resolve() {
     };
     let known = "name: robot, namespace: default";
     for (old, new, message) in [
-        (known, "name: robot, namespace: defualt", Some("which replaces the one in the namespace default")),
-        (known, "name: runner, namespace: default", Some("ServiceAccount runner, which replaces robot")),
+        (known, "name: robot, namespace: defualt", Some("robot in the namespace defualt")),
+        (known, "name: runner, namespace: default", Some("to create ServiceAccount runner")),
         (known, "name: default, namespace: default", None),
-        ("name: external, namespace: a", "name: external, namespace: b", None),
+        ("name: external, namespace: a", "name: external, namespace: a, apiGroup: ''", None),
     ] {
         expect_warning(&edit(APPLICATION, &[&binding(old), ACCOUNT], &[&binding(new), ACCOUNT]), message);
     }
@@ -197,15 +291,44 @@ fn a_numeric_target_port_must_stay_declared() {
 fn an_entry_of_images_must_keep_its_match() {
     let user = web("", "");
     let entry = "{name: web, newName: 'registry.example:5000/shop', newTag: v1}";
-    let old = format!("{{resources: [a.yaml], images: [{entry}, {{name: unused, newTag: v2}}]}}");
+    let old = format!("{{resources: [a.yaml], images: [{entry}]}}");
     let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &user), ("apps/kustomization.yaml", &old)];
     let message = Some("of images matches nothing");
     for (file, text, message) in [
         ("apps/kustomization.yaml", old.replace("web", "wbe"), message),
         ("apps/a.yaml", user.replace("image: web", "image: wbe"), message),
         ("apps/kustomization.yaml", old.replace("shop", "store"), None),
-        ("apps/kustomization.yaml", old.replace(&format!("{entry}, "), ""), None),
+        ("apps/kustomization.yaml", old.replace(entry, ""), None),
     ] {
         expect_warning(&review(&files, &[(file, &text)]), message);
+    }
+}
+
+#[test]
+fn deleting_the_target_of_a_custom_resource_is_a_warning() {
+    let object = |kind: &str, spec: &str| format!("{{apiVersion: {kind}, metadata: {{name: used}}, {spec}}}");
+    let backend = "defaultBackend: {service: {name: a, port: {number: 80}}}";
+    for (user, spec, target) in [
+        (
+            "networking.k8s.io/v1, kind: Ingress",
+            &*format!("{{tls: [{{secretName: used}}], {backend}}}"),
+            "v1, kind: Secret",
+        ),
+        (
+            "gateway.networking.k8s.io/v1, kind: HTTPRoute",
+            "{parentRefs: [{name: used}]}",
+            "gateway.networking.k8s.io/v1, kind: Gateway",
+        ),
+        (
+            "cert-manager.io/v1, kind: Certificate",
+            "{issuerRef: {kind: ClusterIssuer, name: used}}",
+            "cert-manager.io/v1, kind: ClusterIssuer",
+        ),
+        ("db.example/v1, kind: Database", "{auth: {passwordSecretRef: {name: used}}}", "v1, kind: Secret"),
+    ] {
+        let (user, target) = (object(user, &format!("spec: {spec}")), object(target, ""));
+        expect_warning(&edit(APPLICATION, &[&user, &target], &[&user]), Some("this change removes"));
+        let other = target.replace("used", "other");
+        expect_warning(&edit(APPLICATION, &[&other], &[&other, &user]), None);
     }
 }

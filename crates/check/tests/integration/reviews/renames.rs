@@ -84,12 +84,12 @@ fn kustomize_does_not_add_its_hash_to_the_values_of_a_release() {
     let build = "{resources: [a.yaml, b.yaml], configMapGenerator: [{name: values, literals: ['values.yaml=a: b']}]}";
     let files = [&with_variables(CLAIM)[..], &[CHART, (TEMPLATE, CONFIG_MAP)]].concat();
     let report = review(&files, &[("apps/b.yaml", &release), ("apps/kustomization.yaml", build)]);
-    assert_eq!(severities(&report, "did you mean values-"), ["warning"], "{report}");
+    assert_eq!(severities(&report, "among the files; did you mean values-"), ["warning"], "{report}");
 }
 
 #[test]
 #[ignore = "needs kubectl"]
 fn a_new_file_that_its_kustomization_omits_is_named() {
     let files = [&with_variables(CLAIM)[..], &[("apps/kustomization.yaml", "resources: [a.yaml, vars.yaml]")]].concat();
-    assert_eq!(severities(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), "nothing deploys it"), ["note"]);
+    assert_eq!(severities(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), "nothing deploys it"), ["warning"]);
 }

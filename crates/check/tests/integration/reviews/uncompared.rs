@@ -51,7 +51,7 @@ fn an_external_secret_is_an_input_that_inline_values_outrank() {
 #[test]
 fn a_changed_file_that_no_build_reads_is_not_compared_if_anything_is_unknown() {
     let plugin = REMOTE.replace("chart: db", "path: elsewhere, plugin: {name: other}");
-    let foreign = REMOTE.replace("chart: db", "path: elsewhere");
+    let foreign = REMOTE.replace("chart: db", "path: .");
     for (other, name, expected) in [
         ("", "settings/db.yaml", None),
         (REMOTE, "settings/db.yaml", Some("note")),
@@ -425,5 +425,40 @@ fn a_values_file_of_an_unrendered_chart_can_delete_data_without_pruning() {
     for from in ["one", "old"] {
         let report = review(&files, &[("chart/values.yaml", &values.replace(from, "new"))]);
         assert_eq!(severities(&report, "not compared"), ["warning"], "{from}: {report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_rules_of_a_source_can_hide_a_root() {
+    let source =
+        "{apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {name: fleet}, spec: {url: a}}";
+    let files = [("clusters/prod/apps.yaml", FLUX), ("clusters/prod/source.yaml", source), ("apps/a.yaml", CLAIM)];
+    let ignoring = source.replace("url: a", "url: a, ignore: /clusters");
+    for edit in [
+        (".sourceignore", "/*\n!/apps"),
+        ("clusters/.sourceignore", "apps.yaml"),
+        ("clusters/prod/source.yaml", &ignoring),
+    ] {
+        let report = review(&files, &[edit]);
+        assert_eq!(severities(&report, "not compared"), ["warning"], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_path_of_another_repository_reads_no_file_of_this_one() {
+    let flux = FLUX
+        .replace("flux-system", "other")
+        .replace("  postBuild: {substituteFrom: [{kind: Secret, name: vars}]}\n", "");
+    for (deployer, expected) in [
+        (flux.clone(), "note"),
+        (APPLICATION.to_owned(), "note"),
+        (flux.replace("GitRepository", "OCIRepository"), "warning"),
+        (flux.replace("./apps", "./"), "warning"),
+        (APPLICATION.replace("path: apps", "path: ."), "warning"),
+    ] {
+        let report = review(&[("shop.yaml", &deployer)], &[("ansible/hosts.yaml", "a: b")]);
+        assert_eq!(severities(&report, "no deployed build reads"), [expected], "{deployer}: {report}");
     }
 }

@@ -200,7 +200,7 @@ fn an_update_may_fail_if_an_immutable_field_gets_another_unknown_value() {
 }
 
 #[test]
-fn server_side_apply_rejects_a_newly_misspelt_field_of_a_json_schema() {
+fn server_side_apply_rejects_a_new_unknown_field_of_a_json_schema() {
     let schema = r#"{"type": "object", "properties": {"spec":
         {"type": "object", "additionalProperties": false, "properties": {"values": {"type": "integer"}}}}}"#;
     let schemas = repository(&[("widget_v1.json", schema)]);
@@ -208,7 +208,7 @@ fn server_side_apply_rejects_a_newly_misspelt_field_of_a_json_schema() {
     for (options, specs, expected) in [
         ("ServerSideApply=true", ["values: 1", "valeus: 1"], "error"),
         ("ServerSideApply=true", ["valeus: 1", "valeus: 2"], "note"),
-        ("ServerSideApply=true", ["values: 1", "future: 1"], "warning"),
+        ("ServerSideApply=true", ["values: 1", "future: 1"], "error"),
         ("", ["values: 1", "valeus: 1"], "warning"),
     ] {
         let [old, new] = specs.map(|spec| {
@@ -257,5 +257,32 @@ fn argo_cd_generates_names_only_for_hooks() {
         let object = CONFIG_MAP.replace("name: settings", &format!("generateName: a-, annotations: {annotations}"));
         let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)], &[("apps/b.yaml", &object)]);
         expect(&report, "cannot use generate name", fails);
+    }
+}
+
+#[test]
+fn another_claim_of_a_volume_is_not_compared() {
+    let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a}, spec: {capacity: {storage: 1Gi},
+        accessModes: [ReadWriteOnce], nfs: {server: a, path: /a}, claimRef: {name: data, namespace: shop}}}";
+    for (old, new, expected) in [("name: data", "name: other", &["warning"][..]), ("1Gi", "2Gi", &[])] {
+        let report = review(&[("a.yaml", volume)], &[("a.yaml", &volume.replace(old, new))]);
+        assert_eq!(severities(&report, "not compared"), expected, "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn encrypted_values_need_a_deployer_that_decrypts_them() {
+    let map = format!("{CONFIG_MAP}data: {{a: 'ENC[AES256_GCM,data:a]'}}\nsops: {{mac: x}}");
+    let plain = FLUX.replace("  decryption: {provider: sops}\n", "");
+    let generated = [
+        ("apps/kustomization.yaml", "secretGenerator: [{name: s, envs: [s.env]}]"),
+        ("apps/s.env", "A=ENC[AES256_GCM,data:a]"),
+    ];
+    for (deployer, expected) in [(FLUX, &[][..]), (&plain, &["warning"]), (APPLICATION, &["warning"])] {
+        for edits in [&[("apps/a.yaml", map.as_str())][..], &generated] {
+            let report = review(&[("shop.yaml", deployer), ("apps/a.yaml", CONFIG_MAP)], edits);
+            assert_eq!(severities(&report, "ciphertext"), expected, "{report}");
+        }
     }
 }

@@ -150,8 +150,7 @@ fn a_change_that_may_exceed_a_quota_gets_a_note() {
         (format!("{old}---\n{CLAIM}"), true),
         (old.replace("replicas: 1", "replicas: 2"), true),
         (old.replace("requests.storage: 1Gi", "requests.storage: 1Mi"), true),
-        (old.replace("image: db", "image: next"), false),
-        (format!("{old}---\n{CONFIG_MAP}"), false),
+        (format!("{old}---\n{}", CONFIG_MAP.replace('}', ", namespace: other}")), false),
     ] {
         let report = edit(APPLICATION, &old, &new);
         assert_eq!(severities(&report, "within ResourceQuota"), Vec::from_iter(is_noted.then_some("note")), "{report}");

@@ -161,8 +161,8 @@ fn an_application_set_deletes_what_it_no_longer_generates() {
     let expected = [
         "delete PersistentVolumeClaim/a/data (data loss)",
         "change ApplicationSet/a/all",
-        "  spec.generators[0].list.elements[name=east].name: \"east\" -> (none)",
-        "  spec.generators[0].list.elements[name=west].name: (none) -> \"west\"",
+        "  spec.generators[0].list.elements[name=east].name: (masked) -> (none)",
+        "  spec.generators[0].list.elements[name=west].name: (none) -> (masked)",
         "add PersistentVolumeClaim/a/data",
     ];
     assert!(repository.review("", 0, &expected).contains("data loss in the cluster east"));
@@ -307,7 +307,7 @@ fn a_valid_change_can_still_lose_data() {
 #[test]
 #[ignore = "needs git"]
 fn a_sync_replaces_unchanged_objects_too() {
-    let changed = ["recreate ConfigMap/a/settings", "  data.a: \"b\" -> \"c\""];
+    let changed = ["recreate ConfigMap/a/settings", "  data.a: (masked) -> (masked)"];
     let with_claim = [&changed[..], &["recreate PersistentVolumeClaim/a/data (data loss)"]].concat();
     for (option, expected) in [("", &with_claim[..]), ("ApplyOutOfSyncOnly=true", &changed)] {
         let repository = Repository::new(&[
@@ -338,7 +338,7 @@ fn a_narrower_cluster_selector_deletes_objects() {
     let repository = Repository::new(&[("set.yaml", &set("stage: prod, zone: a")), ("apps/claim.yaml", &claim("1Gi"))]);
     repository.commit();
     repository.write("set.yaml", &set("stage: prod"));
-    repository.reports("--base HEAD .", &[]);
+    assert!(!repository.reports("--base HEAD .", &["not compared: ApplicationSet"]).contains("data loss"));
     repository.write("set.yaml", &set("stage: production, zone: a"));
     let expected = ["not compared: ApplicationSet", "in each cluster that the selector no longer matches"];
     let output = repository.reports("--base HEAD .", &expected);
