@@ -274,7 +274,7 @@ pub(crate) fn secret_of(values: Value) -> Value {
 
 /// Returns the positions of the credentials that the form of a text reveals.
 fn inline_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
-    url_credentials(text).chain(connection_passwords(text)).chain(bearer_tokens(text))
+    url_credentials(text).chain(query_values(text)).chain(connection_passwords(text)).chain(bearer_tokens(text))
 }
 
 /// Returns the positions of the passwords in connection strings without a scheme, such as `user:password@tcp(db)/shop`.
@@ -304,10 +304,30 @@ fn bearer_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
 fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices("://").filter_map(|(at, separator)| {
         let start = at + separator.len();
-        let authority = text[start..].split(['/', ' ', '"', '\n']).next()?;
+        let url = text[start..].split([' ', '"', '\n']).next()?;
+        let authority = url.split('/').next()?;
+        // A slash in a password ends the authority early, which then has no valid port.
+        let is_cut =
+            authority.rsplit_once(':').is_some_and(|(_, port)| !port.contains('@') && port.parse::<u16>().is_err());
+        let authority = if is_cut { url } else { authority };
         let credentials = authority.rsplit_once('@')?.0;
         let public = if text[..at].ends_with("ssh") { credentials.find(':')? + 1 } else { 0 };
         Some(start + public..start + credentials.len())
+    })
+}
+
+/// Returns the positions of the parameters in the queries of URLs, except those that select a revision.
+fn query_values(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let is_boundary = |character: char| character.is_whitespace() || "\"'".contains(character);
+    let in_urls = text.match_indices(['?', '&']).filter(move |(at, _)| {
+        let url = text[..=*at].rsplit(is_boundary).next().unwrap_or_default();
+        url.split_once('?').is_some_and(|(address, _)| address.contains('/'))
+    });
+    in_urls.filter_map(move |(at, _)| {
+        let parameter = text[at + 1..].split(|character| is_boundary(character) || character == '&').next()?;
+        let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
+        let end = at + 1 + parameter.len();
+        (!value.is_empty() && !matches!(name, "ref" | "version")).then_some(end - value.len()..end)
     })
 }
 
@@ -578,5 +598,12 @@ mod tests {
             let expected = if is_masked { error.replace("abc1", MASK) } else { error.to_owned() };
             assert_eq!(mask_input(error, input, ""), expected, "{input}");
         }
+    }
+
+    #[test]
+    fn the_query_of_a_url_is_masked_except_for_its_revision() {
+        let message =
+            mask_values("https://git.example/raw?ref=main&token=glpat-1&k3y is remote; use a.yaml?", Value::Null);
+        assert_eq!(message, "https://git.example/raw?ref=main&token=(masked)&(masked) is remote; use a.yaml?");
     }
 }

@@ -3,6 +3,7 @@
 //! The code of an operator is unknown, so any other edit of its resource may remove a member, a volume or a database.
 
 use super::diff::{self, Difference};
+use super::public::last_word;
 use crate::field;
 use crate::input::origin::scalar_text;
 use crate::input::path;
@@ -52,10 +53,10 @@ const RUNTIME_KEYS: [&str; 14] = [
     "version",
 ];
 
-/// The endings of the keys that set a number of members.
+/// The last words of the keys that set a number of members.
 const COUNT_KEYS: [&str; 7] = ["count", "instances", "members", "nodes", "replicas", "servers", "shards"];
 
-/// The endings of the keys that set a capacity. The value 0 can mean that there is no limit.
+/// The last words of the keys that set a capacity. The value 0 can mean that there is no limit.
 const CAPACITY_KEYS: [&str; 5] = ["capacity", "connections", "partitions", "size", "storage"];
 
 /// The domains of the labels and annotations that no operator defines. The review models those of deployers.
@@ -88,7 +89,8 @@ pub(super) fn essence(document: &Value) -> BTreeMap<String, &Value> {
 }
 
 fn is_harmless(Difference { field, old, new, .. }: &Difference, retains_claims: bool) -> bool {
-    let has_ending = |endings: &[&str]| endings.iter().any(|ending| field.to_lowercase().ends_with(ending));
+    let word = last_word(field.rsplit(['.', '_', '-']).next().unwrap_or_default());
+    let has_ending = |endings: &[&str]| endings.contains(&word.as_str());
     let amount = |value: Option<&Value>| Quantity::parse(&scalar_text(value?)?).ok();
     match amount(*old).zip(amount(*new)) {
         Some((before, after)) if has_ending(&COUNT_KEYS) => before <= after || retains_claims,

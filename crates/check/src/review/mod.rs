@@ -16,6 +16,7 @@ mod project;
 mod public;
 
 mod renderings;
+mod settings;
 mod uncompared;
 mod volumes;
 mod waits;

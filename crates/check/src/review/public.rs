@@ -44,6 +44,6 @@ fn lists(words: &str, wanted: &str) -> bool {
 }
 
 /// Returns the last word of a key in camel case, such as `policy` for `imagePullPolicy`.
-fn last_word(key: &str) -> String {
+pub(super) fn last_word(key: &str) -> String {
     key[key.rfind(char::is_uppercase).unwrap_or_default()..].to_lowercase()
 }

@@ -4,15 +4,17 @@
 //! same storage at the same path, on the same nodes, and with the same paths in the container's settings.
 
 use super::edits::shares_objects;
+use super::settings::{Location, Settings};
 use super::{Action, Change, Renderings, Review, is_accepted};
+use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{pod_spec_path, type_of};
 use crate::inventory::{Entry, Site};
-use crate::repository::fields::{entries, given, is_true, list, nodes, text};
-use crate::{field, references};
+use crate::repository::fields::{entries, given, is_true, list, text};
 use object::{Value, json};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 
 /// The types of volumes whose content comes from other objects.
@@ -42,6 +44,8 @@ struct Mount {
     is_writable: bool,
     /// Whether each node has its own content.
     is_on_node: bool,
+    /// The number of Pods that each get a claim of their own from a template, or else 0.
+    replicas: i64,
 }
 
 /// A container that runs as long as its Pod. A webhook or an operator may mount a claim that no such container names, so
@@ -50,8 +54,8 @@ struct Container {
     /// The names of its workload and of itself.
     name: [String; 2],
     mounts: Vec<Mount>,
-    /// The paths in its command, its arguments, its environment and its ConfigMaps, such as the value of `PGDATA`.
-    named_paths: BTreeSet<PathBuf>,
+    /// The paths in its settings, such as the value of `PGDATA`.
+    locations: Vec<Location>,
     /// The fields that select the node of its Pod.
     placement: [Option<Value>; 3],
 }
@@ -150,10 +154,14 @@ impl Container {
         if mount.is_on_node && self.placement != heir.placement {
             return Some("each node has its own copy, and the Pod may run on another node".to_owned());
         }
-        let [before, after] = [self, heir].map(|it| BTreeSet::from_iter(it.named_paths.iter().filter(is_inside)));
-        // A program that has no such setting uses its default.
-        let is_kept = if before.is_empty() { after.is_empty() } else { before.is_subset(&after) };
-        (!is_kept).then(|| format!("the container's settings name other paths in {}", mount.path.display()))
+        if mount.replicas > 1 && heir.mount_at(&mount.path).is_some_and(|new| new.replicas == 0) {
+            return Some("only the claim of the first replica is still mounted".to_owned());
+        }
+        // Even an added setting can move the data, because it replaces a default.
+        let is_relevant = |it: &&Location| is_inside(&&it.path) || it.may_hold_data();
+        let [before, after] = [self, heir].map(|it| Vec::from_iter(it.locations.iter().filter(is_relevant)));
+        (before != after)
+            .then(|| format!("the container's settings may move its data within or out of {}", mount.path.display()))
     }
 
     fn mount_at(&self, path: &Path) -> Option<&Mount> {
@@ -225,7 +233,8 @@ impl Volumes {
             for template in list(object, &["spec", "volumeClaimTemplates"]) {
                 let ordinal = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
                 let first = Storage::Claim(own.to_owned(), format!("{}-{}-{ordinal}", template.name(), object.name()));
-                volumes.push(Mount::unused(template.name(), first.clone(), is_on_node(template)));
+                let replicas = object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1).max(1);
+                volumes.push(Mount { replicas, ..Mount::unused(template.name(), first.clone(), is_on_node(template)) });
                 found.claims.push(first);
             }
             for volume in list(pod, &["volumes"]) {
@@ -238,7 +247,7 @@ impl Volumes {
                 };
                 volumes.push(Mount::unused(text(volume, &["name"]), storage, is_local));
             }
-            found.containers.extend(containers(object.name(), pod, volumes, |name| named("ConfigMap", name)));
+            found.containers.extend(containers(object, pod, volumes, |name| named("ConfigMap", name)));
         }
         found
     }
@@ -259,67 +268,47 @@ impl Mount {
             sub_path: String::new(),
             is_writable,
             is_on_node,
+            replicas: 0,
         }
     }
 }
 
 /// Returns the containers of a Pod that has some volumes. `config_map` finds a ConfigMap by its name.
 fn containers<'a>(
-    workload: &str,
-    pod: &'a Value,
+    workload: &Value,
+    pod: &Value,
     mut volumes: Vec<Mount>,
     config_map: impl Fn(&str) -> Option<&'a Value>,
 ) -> Vec<Container> {
-    let in_pod = |name: &str, mounts, settings: Vec<&Value>| Container {
-        name: [workload, name].map(str::to_owned),
+    let in_pod = |name: &str, mounts, locations| Container {
+        name: [workload.name(), name].map(str::to_owned),
         mounts,
-        named_paths: settings.into_iter().flat_map(paths_in).collect(),
+        locations,
         placement: ["nodeName", "nodeSelector", "affinity"].map(|key| pod.get(key).cloned()),
     };
     let mut found = Vec::new();
     let sidecars = list(pod, &["initContainers"]).iter().filter(|init| text(init, &["restartPolicy"]) == "Always");
     for container in list(pod, &["containers"]).iter().chain(sidecars) {
+        // Most containers have no data, and their ConfigMaps can be large.
+        let settings = LazyCell::new(|| Settings::of(workload, pod, container, &config_map));
         let mut mounts = Vec::new();
         for mount in list(container, &["volumeMounts"]).iter().chain(list(container, &["volumeDevices"])) {
             let Some(volume) = volumes.iter().find(|it| it.volume == text(mount, &["name"])) else { continue };
             mounts.push(Mount {
                 path: given(mount, &["mountPath"]).unwrap_or(text(mount, &["devicePath"])).into(),
-                sub_path: given(mount, &["subPath"])
-                    .map_or_else(|| expand(text(mount, &["subPathExpr"]), container), str::to_owned),
+                sub_path: given(mount, &["subPathExpr"])
+                    .map_or_else(|| text(mount, &["subPath"]).to_owned(), |expression| settings.expand(expression)),
                 is_writable: volume.is_writable && !is_true(mount, &["readOnly"]),
                 ..volume.clone()
             });
         }
-        let is_mounted = |volume: &&Value| mounts.iter().any(|mount| mount.volume == text(volume, &["name"]));
-        let users = list(pod, &["volumes"]).iter().filter(is_mounted).chain([container]);
-        let inputs = users.flat_map(|user| references::inputs("", user, "")).filter(|it| it.target[0] == "ConfigMap");
-        let files = inputs.filter_map(|input| config_map(input.target[2])?.get("data"));
-        let own = ["command", "args", "env", "workingDir"].iter().filter_map(|key| container.get(key));
-        // Most containers have no data, and their ConfigMaps can be large.
-        let settings = if mounts.iter().any(Mount::is_lasting) { own.chain(files).collect() } else { Vec::new() };
-        found.push(in_pod(text(container, &["name"]), mounts, settings));
+        let locations = if mounts.iter().any(Mount::is_lasting) { settings.locations() } else { Vec::new() };
+        found.push(in_pod(text(container, &["name"]), mounts, locations));
     }
     let is_mounted = |volume: &Mount| found.iter().flat_map(|it| &it.mounts).any(|it| it.storage == volume.storage);
     volumes.retain(|volume| matches!(volume.storage, Storage::Claim(..)) && !is_mounted(volume));
     found.extend((!volumes.is_empty()).then(|| in_pod("", volumes, Vec::new())));
     found
-}
-
-/// Replaces the variables in a text with their definitions.
-fn expand(expression: &str, container: &Value) -> String {
-    list(container, &["env"]).iter().rev().fold(expression.to_owned(), |expanded, variable| {
-        let definition =
-            variable.get("valueFrom").map_or_else(|| text(variable, &["value"]).to_owned(), json::to_string);
-        expanded.replacen(&format!("$({})", text(variable, &["name"])), &definition, 1)
-    })
-}
-
-/// Returns the absolute paths in the strings of a value.
-fn paths_in(value: &Value) -> impl Iterator<Item = PathBuf> {
-    let strings = nodes(value, |_, _| false).filter_map(|(_, node)| node.as_str());
-    let words = strings.flat_map(|string| string.split(|c: char| !c.is_alphanumeric() && !"/._-".contains(c)));
-    // Two slashes start the host of a URL, and three start its path.
-    words.map(|word| word.strip_prefix("//").unwrap_or(word)).filter(|word| word.starts_with('/')).map(PathBuf::from)
 }
 
 /// Returns whether a claim can bind a PersistentVolume that is a directory of any node that runs the Pod.

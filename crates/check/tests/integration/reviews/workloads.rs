@@ -303,8 +303,22 @@ fn the_settings_of_a_container_select_its_data() {
         ("", "env: [{name: PGDATA, value: /data/pg}]", true),
         ("args: [--path=/data]", "args: [--path=/database]", true),
         ("args: ['sqlite:///data/a.db']", "args: ['sqlite:///data/b.db']", true),
-        ("args: [--path=/data]", "env: [{name: DIRECTORY, value: /data/}]", false),
-        ("args: [--path=/data]", "args: [--path=/data, --log=/data/log]", false),
+        ("args: [--path=/data]", "args: [--verbose, --path, /data/]", false),
+        ("args: [--path=/data]", "args: [--path=/data, --log=/data/log]", true),
+        (
+            "env: [{name: A, value: /data}, {name: B, value: /data}]",
+            "env: [{name: A, value: /data}, {name: B, value: /b}]",
+            true,
+        ),
+        ("", "env: [{name: PGDATA, value: /pg/18}]", true),
+        ("", "env: [{name: HEALTH, value: /ready}, {name: DB_URL, value: 'pg://db/shop'}]", false),
+        (
+            "env: [{name: V, value: '15'}], args: [/data/$(V)]",
+            "env: [{name: V, value: '16'}], args: [/data/$(V)]",
+            true,
+        ),
+        ("env: [{name: V, value: '15'}], args: [/data/$V]", "env: [{name: V, value: '16'}], args: [/data/$V]", true),
+        ("args: [--db=orders.db]", "args: [--db=new/orders.db]", true),
         ("args: ['http://data/a', /etc/a]", "args: ['http://data/b', /etc/b]", false),
     ] {
         let [old, new] = [old, new].map(|container| deployment(CLAIM_VOLUME, container, ""));
@@ -320,6 +334,11 @@ fn a_config_map_can_select_the_data() {
     for workload in [from_environment, from_file] {
         let old = format!("{workload}---\n{CONFIG_MAP}data: {{a: dir /data/db, b: slow}}");
         expect(&edit(APPLICATION, &old, &old.replace("/data/db", "/db")), LEFT, true);
+        expect(
+            &edit(APPLICATION, &old, &old.replace("dir /data/db", r##""# dir /data/db\ndir /data/b""##)),
+            LEFT,
+            true,
+        );
         expect(&edit(APPLICATION, &old, &old.replace("slow", "fast")), LEFT, false);
     }
 }
@@ -330,6 +349,30 @@ fn a_variable_can_select_the_directory_of_a_volume() {
         .replace("/data}", "/data, subPathExpr: $(SITE)}");
     expect(&edit(APPLICATION, &old, &old.replace("paris", "rome")), LEFT, true);
     expect(&edit(APPLICATION, &old, &old.replace("slow", "fast")), LEFT, false);
+}
+
+#[test]
+fn a_variable_is_followed_to_its_source() {
+    for (source, from, to) in [
+        ("env: [{name: SITE, valueFrom: {configMapKeyRef: {name: settings, key: SITE}}}]", "paris", "rome"),
+        ("env: [{name: SITE, valueFrom: {configMapKeyRef: {name: settings, key: SITE}}}]", "key: SITE", "key: NEXT"),
+        ("envFrom: [{configMapRef: {name: settings}}]", "paris", "rome"),
+        ("env: [{name: SITE, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]", "name: db", "name: orders"),
+        (r#"env: [{name: SITE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['a']"}}}]"#, "a: b", "a: c"),
+    ] {
+        let workload = deployment(CLAIM_VOLUME, source, "").replace("/data}", "/data, subPathExpr: $(SITE)}");
+        let old = format!("{workload}---\n{CONFIG_MAP}data: {{SITE: paris, NEXT: oslo}}");
+        expect(&edit(APPLICATION, &old, &old.replace(from, to)), LEFT, true);
+        expect(&edit(APPLICATION, &old, &old.replace("oslo", "bern")), LEFT, false);
+    }
+}
+
+#[test]
+fn one_claim_does_not_replace_those_of_several_replicas() {
+    let set = database().replace("name: c,", "name: c, volumeMounts: [{name: d, mountPath: /data}],");
+    let single = deployment("persistentVolumeClaim: {claimName: d-db-0}", "", "");
+    expect(&edit(APPLICATION, &set, &single), LEFT, false);
+    expect(&edit(APPLICATION, &set.replace("replicas: 1", "replicas: 3"), &single), LEFT, true);
 }
 
 #[test]

@@ -1,0 +1,133 @@
+//! Reads the settings with which a container can select its data: its command, its environment and its files.
+
+use crate::references;
+use crate::repository::fields::{entries, given, list, text};
+use object::{Value, json};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// Parts of the names of the settings that locate data, even if their value is outside any volume.
+const DATA_WORDS: [&str; 8] = ["data", "db", "dir", "folder", "home", "root", "stor", "volume"];
+/// The starts of the lines that a configuration file ignores.
+const COMMENTS: [&str; 3] = ["#", ";", "//"];
+/// The limits of [`Settings::expand`], because variables that repeat each other grow exponentially.
+const MAX_EXPANSION: usize = 1 << 16;
+const MAX_REPETITIONS: usize = 16;
+
+/// The settings of one container.
+pub(super) struct Settings {
+    /// The values of its variables. One that the files do not determine has its definition instead.
+    environment: BTreeMap<String, String>,
+    /// Its command line, its working directory and the files of its ConfigMaps, by name.
+    texts: Vec<(String, String)>,
+}
+
+/// A path or a file name in a setting.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Location {
+    /// The variable or the file that has it, and the word that precedes it.
+    name: [String; 2],
+    pub path: PathBuf,
+}
+
+impl Settings {
+    /// Reads the settings of a container in the Pod `spec` of a workload. `config_map` finds a ConfigMap by its name.
+    pub fn of<'a>(
+        workload: &Value,
+        spec: &Value,
+        container: &Value,
+        config_map: impl Fn(&str) -> Option<&'a Value>,
+    ) -> Settings {
+        let data = |name: &str| config_map(name).into_iter().flat_map(|it| entries(it, &["data"]));
+        let mut settings = Settings { environment: BTreeMap::new(), texts: Vec::new() };
+        for source in list(container, &["envFrom"]) {
+            for (key, value) in data(text(source, &["configMapRef", "name"])) {
+                let name = format!("{}{key}", text(source, &["prefix"]));
+                settings.environment.insert(name, text(value, &[]).to_owned());
+            }
+        }
+        for variable in list(container, &["env"]) {
+            let value = match variable.get("valueFrom") {
+                None => settings.expand(text(variable, &["value"])),
+                Some(source) => {
+                    let [name, key] = ["name", "key"].map(|field| text(source, &["configMapKeyRef", field]));
+                    let stored = data(name).find(|(other, _)| *other == key).map(|(_, value)| text(value, &[]));
+                    let value = stored.or_else(|| pod_field(workload, text(source, &["fieldRef", "fieldPath"])));
+                    value.map_or_else(|| json::to_string(source), str::to_owned)
+                }
+            };
+            settings.environment.insert(text(variable, &["name"]).to_owned(), value);
+        }
+        let words = list(container, &["command"]).iter().chain(list(container, &["args"]));
+        let command = Vec::from_iter(words.map(|word| settings.expand(text(word, &[])))).join(" ");
+        settings.texts.push(("args".to_owned(), command));
+        settings.texts.push(("workingDir".to_owned(), text(container, &["workingDir"]).to_owned()));
+        for mount in list(container, &["volumeMounts"]) {
+            let volumes = list(spec, &["volumes"]).iter().filter(|it| it.get("name") == mount.get("name"));
+            let inputs = volumes.flat_map(|it| references::inputs("", it, "")).filter(|it| it.target[0] == "ConfigMap");
+            let files = inputs.flat_map(|input| data(input.target[2]));
+            settings.texts.extend(files.map(|(key, file)| (key.to_owned(), text(file, &[]).to_owned())));
+        }
+        settings.texts.sort();
+        settings.texts.dedup();
+        settings
+    }
+
+    /// Replaces the variables in a text with their values, in the syntax of Kubernetes and of a shell.
+    pub fn expand(&self, text: &str) -> String {
+        // A longer name sorts after its prefix, and has to be replaced first.
+        self.environment.iter().rev().filter(|_| text.contains('$')).fold(text.to_owned(), |text, (name, value)| {
+            let forms = [format!("$({name})"), format!("${{{name}}}"), format!("${name}")];
+            forms.iter().fold(text, |text, form| match text.len() + value.len() < MAX_EXPANSION {
+                true => text.replacen(form, value, MAX_REPETITIONS),
+                false => text,
+            })
+        })
+    }
+
+    /// Returns the paths and the file names in all settings, in a stable order.
+    pub fn locations(&self) -> Vec<Location> {
+        let mut locations = Vec::new();
+        for (name, text) in self.environment.iter().chain(self.texts.iter().map(|(name, text)| (name, text))) {
+            for line in text.lines().filter(|line| !COMMENTS.iter().any(|start| line.trim_start().starts_with(start))) {
+                let words = line.split(|c: char| !c.is_alphanumeric() && !"/._-".contains(c));
+                let mut previous = "";
+                for word in words.filter(|word| !word.is_empty()) {
+                    let name = || [name.clone(), previous.to_owned()];
+                    locations.extend(path_in(word).map(|path| Location { name: name(), path: path.into() }));
+                    previous = if path_in(word).is_none() && !word.starts_with("//") { word } else { "" };
+                }
+            }
+        }
+        locations
+    }
+}
+
+impl Location {
+    /// Returns whether its name suggests that the program keeps data there.
+    pub fn may_hold_data(&self) -> bool {
+        let name = self.name.iter().rfind(|part| !part.is_empty()).map(|part| part.to_lowercase()).unwrap_or_default();
+        DATA_WORDS.iter().any(|word| name.contains(word))
+    }
+}
+
+/// Returns the path that a word stands for. Two slashes start the host of a URL, and three start its path.
+fn path_in(word: &str) -> Option<&str> {
+    match word.strip_prefix("//") {
+        Some(rest) => rest.starts_with('/').then_some(rest),
+        None => (word.contains('/') || [".db", ".rdb", ".sqlite", ".sqlite3"].iter().any(|it| word.ends_with(it)))
+            .then_some(word),
+    }
+}
+
+/// Returns the value of a field of a workload's Pods, as the downward API names it. Their names start with its own.
+fn pod_field<'a>(workload: &'a Value, path: &str) -> Option<&'a str> {
+    let pod = workload.at(&["spec", "template"]).unwrap_or(workload);
+    match path.strip_prefix("metadata.")? {
+        key @ ("name" | "namespace") => given(workload, &["metadata", key]),
+        entry => {
+            let (map, key) = entry.strip_suffix("']")?.split_once("['")?;
+            given(pod, &["metadata", map, key])
+        }
+    }
+}
