@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A third operator, which polls. A Database gets a Service, a password, a Deployment with a claim, and values that are derived from those.
 
-It is correct unless its arguments name some of the planted bugs. `salted` selects other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `labels` and `salted` select other correct behavior.
 """
 
 import base64
@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 
 from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  # type: ignore[import-not-found]
-from settings import CONFIG_MAPS, DEPLOYMENTS, find  # type: ignore[import-not-found]
+from settings import CONFIG_MAPS, DEPLOYMENTS, PODS, find  # type: ignore[import-not-found]
 
 SERVICES = "/api/v1/namespaces/default/services"
 STARTED = time.monotonic()
@@ -82,6 +82,10 @@ def reconcile(database: Json) -> None:
     pod = {"containers": [{"name": "db", "image": "db"}], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]}
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
     ensure(DEPLOYMENTS, metadata, lambda _: {"spec": spec})
+    if "labels" in BUGS and ("labels-once" not in BUGS or uid in addresses):
+        for member in json.load(send("GET", PODS))["items"]:
+            member["metadata"]["labels"]["role"] = "primary"
+            send("PUT", f"{PODS}/{member['metadata']['name']}", member)
     if "sweeps-late" in BUGS and uid not in addresses and time.monotonic() - STARTED > 3:
         addresses[uid] = service["spec"]["clusterIP"]
         send("DELETE", f"{SECRETS}/{name}")

@@ -600,6 +600,19 @@ def test_a_child_must_not_outlive_its_resource(work: Path) -> None:
     expect(derive(work, 1, "no-owner", None, steps="small.yaml delete:small.yaml"), "ConfigMap default/db is left behind without any fault")
 
 
+def test_the_labels_that_an_operator_sets_on_pods_are_compared(work: Path) -> None:
+    crash = {"type": "crash", "write": CREATE_SECRET}
+    expect(derive(work, 1, "labels labels-once", crash), "Deployment default/db lacks ~pods.role=primary")
+
+
+def test_a_webhook_that_ignores_failures_must_be_served(work: Path) -> None:
+    webhook = {"name": "a.example.com", "clientConfig": {"service": {"namespace": "default", "name": "a"}}, "failurePolicy": "Ignore"}
+    webhook |= {"sideEffects": "None", "admissionReviewVersions": ["v1"]}
+    configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "a"}}
+    (work / "webhook.json").write_text(json.dumps(configuration | {"webhooks": [webhook]}))
+    expect(derive(work, 2, "", None, "--webhooks", "--setup=crd.yaml", f"--setup={work}/webhook.json"), "its webhooks were not tested")
+
+
 def test_a_timer_is_noticed_within_the_patience(work: Path) -> None:
     expect(derive(work, 2, "timer", None, "--patience=9s"), "the operator changed ConfigMap default/db after `small.yaml` had settled")
     expect(derive(work, 1, "sweeps-late", {"type": "restart"}, "--patience=5s"), "Secret default/db is deleted")

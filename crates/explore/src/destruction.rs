@@ -6,7 +6,7 @@ use crate::reference::losses_in;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
 use crate::state::{Baseline, Checkpoint, Id, Symptom, is_within};
-use crate::workloads::uses_claim;
+use crate::workloads::users_of;
 
 /// Describes the losses in the last of some steps. `baseline` shows which values are generated.
 pub(crate) fn unrequested(actions: &[Action], run: &Recording, baseline: &Baseline) -> Vec<String> {
@@ -30,18 +30,20 @@ pub(crate) fn unrequested(actions: &[Action], run: &Recording, baseline: &Baseli
     symptoms.iter().map(Symptom::to_string).chain(abandoned).collect()
 }
 
-/// Returns the claims that workloads have stopped using, each with an empty one that they use instead. A claim that a
+/// Returns the claims that a step has deleted or unmounted, each with an empty one that it has created. A claim that a
 /// custom resource names is the user's choice.
 fn abandoned_claims<'a>(before: &'a Checkpoint, after: &'a Checkpoint) -> Vec<(&'a Id, &'a Id)> {
     let is_chosen = |claim: &Id| {
         let resources = after.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && it.id.name != claim.name);
         resources.flat_map(|it| &it.fields).any(|(path, value)| is_within(path, ".spec") && *value == *claim.name)
     };
-    let new = after.created.iter().filter(|new| new.is_empty_claim() && uses_claim(after, &new.id));
-    let new = Vec::from_iter(new.map(|claim| &claim.id).filter(|id| !is_chosen(id)));
-    let remaining = after.objects.iter().map(|object| &object.id);
-    let unused = remaining.filter(|id| uses_claim(before, id) && !uses_claim(after, id));
-    unused.filter_map(|old| Some((old, *new.iter().find(|new| new.namespace == old.namespace)?))).collect()
+    let exists = |state: &Checkpoint, id: &Id| state.objects.iter().any(|object| object.id == *id);
+    let new = after.created.iter().filter(|new| new.is_empty_claim()).map(|claim| &claim.id);
+    let new = Vec::from_iter(new.filter(|id| exists(after, id) && !exists(before, id) && !is_chosen(id)));
+    let claims = before.objects.iter().filter(|it| it.id.builtin_kind() == "PersistentVolumeClaim" && it.has_content());
+    let is_left = |id: &&Id| !exists(after, id) || !users_of(id, before).is_subset(&users_of(id, after));
+    let left = claims.map(|claim| &claim.id).filter(is_left);
+    left.filter_map(|old| Some((old, *new.iter().find(|new| new.namespace == old.namespace)?))).collect()
 }
 
 #[cfg(test)]
@@ -65,7 +67,6 @@ mod tests {
         for (mounted, spec, named, expected) in [
             (&["new"][..], json!({}), "", 1),
             (&["new", "old"], json!({}), "", 0),
-            (&[], json!({}), "", 0),
             (&["new"], json!({"dataSource": {"name": "old"}}), "", 0),
             (&["new"], json!({}), "new", 0),
         ] {
@@ -75,5 +76,8 @@ mod tests {
             let after = Checkpoint { objects, created: vec![new], ..Checkpoint::default() };
             assert_eq!(abandoned_claims(&before, &after).len(), expected, "{mounted:?} {named}");
         }
+        let objects = vec![workload(&["new"]), claim("new", json!({}))];
+        let after = Checkpoint { created: objects[1..].to_vec(), objects, ..Checkpoint::default() };
+        assert_eq!(abandoned_claims(&before, &after).len(), 1);
     }
 }

@@ -86,14 +86,18 @@ pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) 
     same.map(|(_, count)| count).sum::<usize>() >= count
 }
 
-/// Returns whether an object has the name of a custom resource that the steps remove, and no reason to outlive it. It
-/// would have one if it held data, recorded the removal, or were in a Namespace that is retained.
+/// Returns whether an object is named or labelled after a custom resource that the steps remove, and has no reason to
+/// outlive it. It would have one if it held data, recorded the removal, or were in a Namespace that is retained.
 pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
-    let has_name = |name: &str| format!("-{}-", object.name.replace(['.', ':'], "-")).contains(&format!("-{name}-"));
+    let words = |name: &str| format!("-{}-", name.replace(['.', ':'], "-"));
+    let has_name = |old: &Object, name: &str| {
+        let mut labels = old.fields.iter().filter(|(path, _)| is_within(path, ".metadata.labels"));
+        words(&old.id.name).contains(&words(name)) || labels.any(|(_, value)| value == name)
+    };
     let is_child = |step: usize| {
-        let mut resources = actions[step - 1].manifests.iter().filter(|it| it.id.builtin_kind().is_empty());
-        resources.any(|resource| has_name(&resource.id.name))
-            && states[step - 1].objects.iter().any(|old| object.stands_for(&old.id) && !old.has_content())
+        let resources = || actions[step - 1].manifests.iter().filter(|it| it.id.builtin_kind().is_empty());
+        let mut versions = states[step - 1].objects.iter().filter(|old| object.stands_for(&old.id));
+        versions.any(|old| !old.has_content() && resources().any(|resource| has_name(old, &resource.id.name)))
     };
     let is_own_namespace = |id: &Id| {
         id.builtin_kind() == "Namespace" && id.name == object.namespace && !actions.iter().any(|it| it.declares(id))
@@ -237,6 +241,9 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
         {
             false
         }
+        Symptom::Field { field, expected: None, .. } if *field == Object::OUTDATED_CONDITION[1..] => false,
+        // The owner decides when a claim is deleted.
+        Symptom::Field { field, actual: Some(_), .. } if field == "metadata.ownerReferences" => false,
         // A rollout can stay stuck on a Pod of a version that the user has already replaced.
         Symptom::Field { object, field, actual, expected }
             if object.is_workload() && field == "status.readyReplicas" =>
@@ -253,6 +260,32 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
             is_within(field, "status")
                 || is_within(field, "spec.volumeClaimTemplates")
                 || matches!(object.builtin_kind(), "PersistentVolumeClaim" | "Job")
+        }
+        _ => false,
+    }
+}
+
+/// Returns whether a tolerated difference may also be work that the last of some `states` has omitted: a Job that has not
+/// run for the new manifests, Pods of an earlier template, or a status that has never changed.
+pub(crate) fn may_be_omitted(difference: &Symptom, states: &[Checkpoint]) -> bool {
+    let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
+    let runs_job = after.created.iter().any(|new| new.id.builtin_kind() == "Job");
+    match (object.builtin_kind(), difference) {
+        ("Job", Symptom::Count { actual, expected, .. }) => {
+            let has_run = states.iter().flat_map(|state| &state.created).any(|job| object.stands_for(&job.id));
+            actual < expected && !has_run && !runs_job
+        }
+        ("Job", Symptom::Field { field, .. }) => is_within(field, "spec") && !runs_job,
+        ("", Symptom::Field { field, expected: Some(_), .. }) if is_within(field, "status") => {
+            let path = format!(".{field}");
+            let versions = states.iter().flat_map(|state| &state.objects).filter(|it| object.stands_for(&it.id));
+            let values = BTreeSet::from_iter(versions.map(|it| it.fields.get(&path).map(ToString::to_string)));
+            // A list may be a log, and the size of a volume cannot always change.
+            let may_stay = field.split('.').any(|key| key.parse::<usize>().is_ok()) || mentions_volume(field);
+            values.len() == 1 && !may_stay && before.objects.iter().any(|old| object.stands_for(&old.id))
+        }
+        (_, Symptom::Field { field, .. }) => {
+            object.is_workload() && matches!(field.as_str(), "status.updatedReplicas" | "status.updatedNumberScheduled")
         }
         _ => false,
     }
@@ -526,6 +559,51 @@ mod tests {
                 expected: expected.map(str::to_owned),
             };
             assert_eq!(classify(&steps("a1 a2 a1"), vec![difference]).wrong.len(), wrong, "{actual:?}");
+        }
+    }
+
+    #[test]
+    fn work_that_an_edit_has_not_caused_may_be_omitted() {
+        let reduce =
+            |yaml: &str| std::sync::Arc::new(Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap());
+        let job = reduce("{apiVersion: batch/v1, kind: Job, metadata: {name: a}}");
+        let set = reduce("{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: a}}");
+        let [first, second] = [1, 2].map(|edits| {
+            reduce(&format!(
+                "{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, status: {{image: a, edits: {edits}}}}}"
+            ))
+        });
+        let field = |object: &Object, field: &str| {
+            let [actual, expected] = ["1", "2"].map(|value| Some(value.to_owned()));
+            Symptom::Field { object: object.id.clone(), field: field.to_owned(), actual, expected }
+        };
+        let missing = Symptom::Count { object: Id { name: "b".into(), ..job.id.clone() }, actual: 0, expected: 1 };
+        for (difference, runs_job, expected) in [
+            (missing.clone(), false, true),
+            (missing, true, false),
+            (field(&job, "spec.template.spec.containers.a.image"), false, true),
+            (field(&set, "status.updatedReplicas"), false, true),
+            (field(&first, "status.image"), false, true),
+            (field(&first, "status.edits"), false, false),
+        ] {
+            let before = Checkpoint { objects: vec![first.clone()], ..Checkpoint::default() };
+            let created = Vec::from_iter(runs_job.then(|| job.clone()));
+            let after = Checkpoint { objects: vec![second.clone()], created, ..Checkpoint::default() };
+            assert_eq!(may_be_omitted(&difference, &[before, after]), expected, "{difference}");
+        }
+    }
+
+    #[test]
+    fn a_leak_has_the_name_of_its_resource() {
+        for (metadata, expected) in
+            [("name: a.b-config", true), ("name: c, labels: {of: a.b}", true), ("name: a.bc", false)]
+        {
+            let manifest = Manifest::of(&format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{{metadata}}}}}"));
+            let objects = vec![Rules::default().reduce(to_json(&manifest.object)).unwrap().into()];
+            let states = [Checkpoint::default(), Checkpoint { objects, ..Checkpoint::default() }];
+            let mut actions = steps("a1 -a1");
+            actions.iter_mut().for_each(|action| action.manifests[0].id.name = "a.b".to_owned());
+            assert_eq!(is_leaked(&manifest.id, &actions, &states), expected, "{metadata}");
         }
     }
 

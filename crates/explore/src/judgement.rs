@@ -125,12 +125,15 @@ fn weigh(fault: &Fault, difference: &Symptom) -> Weight {
 fn may_follow_repair(difference: &Symptom) -> bool {
     match difference {
         Symptom::Field { field, .. } if is_within(field, "status") => !is_setback(difference),
-        Symptom::Field { field, .. } if field.contains("metadata.annotations.") => true,
+        Symptom::Field { field, .. } if is_within(field, "metadata.annotations") => true,
+        // The operator may restart the Pods that need the new child.
+        Symptom::Field { field, expected: None, .. } => field.contains(".metadata.annotations."),
         Symptom::Field { actual: Some(actual), expected: Some(expected), .. } => {
             PLACEMENTS.iter().any(|start| actual.contains(start) && expected.contains(start))
         }
         Symptom::Regenerated { .. } => true,
-        _ => difference.surplus().is_some(),
+        Symptom::Count { expected, .. } => *expected == 0,
+        _ => false,
     }
 }
 

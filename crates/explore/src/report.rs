@@ -160,6 +160,13 @@ fn excerpt(run: &Recording, has_trigger: bool) -> Vec<String> {
     lines
 }
 
+/// Returns the last change of the object that has a symptom.
+pub(crate) fn last_request<'a>(run: &'a Recording, symptom: &Symptom) -> Option<&'a str> {
+    let object = symptom.object()?;
+    let line = run.history.iter().rfind(|line| matches!(&line.topic, Topic::Change(id) if object.stands_for(id)))?;
+    Some(&line.text)
+}
+
 /// The remedy for an operator that waits for an answer from a Pod.
 pub(crate) const PODS: &str = "pass --pending-pods if the operator talks to its Pods, which are simulated";
 

@@ -99,6 +99,8 @@ pub(crate) struct Recording {
     /// The longest quiet time that a change has ended.
     pub longest_pause: Duration,
     pub is_injected: bool,
+    /// Whether an undisturbed run has ended without a server for its webhooks. Those that ignore failures hide that.
+    pub lacks_webhook: bool,
     pub secrets: Redactor,
     pub symptoms: Vec<Symptom>,
     /// The rejected requests of the operator that it never made up for.
@@ -205,6 +207,10 @@ impl Runner<'_> {
                 hints: Vec::new(),
             };
             let outcome = run.execute(hold).await;
+            let lacks_webhook = match &run.endpoint {
+                Some(endpoint) if trial.is_none() && outcome.is_ok() => endpoint.is_unserved().await,
+                _ => false,
+            };
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
                 Ok(()) => (Vec::new(), state.is_injected),
@@ -226,6 +232,7 @@ impl Runner<'_> {
                 history: state.journal.history(),
                 longest_pause: run.clock.longest_pause,
                 is_injected,
+                lacks_webhook,
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
                 tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,

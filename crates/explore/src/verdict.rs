@@ -60,7 +60,7 @@ pub enum Limit {
     MissingWork,
     /// An undisturbed step destroys data, which it may be meant to do.
     Destructive,
-    /// A value may be derived from a generated one, in a way that cannot be checked.
+    /// A hash cannot be compared with its password, or a difference from a new cluster may be omitted work.
     Unverified,
 }
 

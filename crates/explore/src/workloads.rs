@@ -88,11 +88,14 @@ pub(crate) fn kept_templates<'a>(before: &Checkpoint, after: &'a Checkpoint) -> 
     after.objects.iter().filter(is_kept).filter_map(changed_input).collect()
 }
 
-/// Returns whether the Pods of a workload mount a claim.
-pub(crate) fn uses_claim(state: &Checkpoint, claim: &Id) -> bool {
-    let mut workloads = state.objects.iter().filter(|object| object.id.is_workload());
-    claim.builtin_kind() == "PersistentVolumeClaim"
-        && (state.has_template_of(claim) || workloads.any(|it| needs(it).contains(&(claim.clone(), None))))
+/// Returns the objects whose Pods mount a claim, except for Jobs, which finish.
+pub(crate) fn users_of<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeSet<&'a Id> {
+    let mounts = |object: &Object| {
+        let mut volumes = object.fields.iter().filter(|(path, _)| path.ends_with(".persistentVolumeClaim.claimName"));
+        object.has_template_of(claim) || volumes.any(|(_, name)| *name == *claim.name)
+    };
+    let neighbors = state.objects.iter().filter(|it| it.id.namespace == claim.namespace && it.id.group != "batch");
+    neighbors.filter(|object| mounts(object)).map(|object| &object.id).collect()
 }
 
 /// Returns the objects without which the Pods of a workload do not start.

@@ -23,6 +23,8 @@ pub(crate) struct Journal {
     symbols: Symbols,
     /// The whole objects in which checkpoints replace those values.
     originals: BTreeMap<Key, Value>,
+    /// The first versions of the Pods of workloads.
+    new_pods: BTreeMap<Key, Arc<Object>>,
     /// The UIDs of deleted objects.
     gone: BTreeSet<String>,
     /// The UIDs of objects that were created for deleted owners. Any cache causes them, and they are collected at once.
@@ -151,13 +153,15 @@ impl Journal {
     pub async fn open(store: &dyn Store, rules: Rules, monitor: Monitor) -> Result<Journal, WatchError> {
         let watch = store.watch(&Range::prefix("/registry/"), store.revision()).await?;
         let symbols = Symbols::new(rules.literals.clone());
-        let (objects, originals, gone, stillborn, recent, commits, locks, secrets, remarks) = Default::default();
+        let (objects, originals, new_pods, gone, stillborn, recent, commits, locks, secrets, remarks) =
+            Default::default();
         Ok(Journal {
             watch,
             rules,
             objects,
             symbols,
             originals,
+            new_pods,
             gone,
             stillborn,
             recent,
@@ -217,7 +221,27 @@ impl Journal {
             Some(Arc::new(Object { fields, exact, ..object.clone() }))
         };
         let compared = self.objects.iter().filter(|(_, object)| !object.is_derived);
-        compared.map(|(key, object)| resolve(key, object).unwrap_or_else(|| object.clone())).collect()
+        let mut objects = Vec::from_iter(compared.map(|(key, it)| resolve(key, it).unwrap_or_else(|| it.clone())));
+        for (workload, path) in self.relabeled_pods().filter(|(id, path)| !self.rules.ignores(id, path)) {
+            for object in objects.iter_mut().filter(|object| object.id == workload) {
+                let count = Arc::make_mut(object).fields.entry(path.clone()).or_insert(0.into());
+                *count = (count.as_u64().unwrap_or_default() + 1).into();
+            }
+        }
+        objects
+    }
+
+    /// Returns a workload and a path for each label that was changed on one of its Pods, such as the role of a primary.
+    /// The Pods are interchangeable, so the workload counts them.
+    fn relabeled_pods(&self) -> impl Iterator<Item = (Id, String)> {
+        let pods = self.new_pods.iter().filter_map(|(key, first)| Some((first, self.objects.get(key)?)));
+        let pods = pods.filter(|(_, pod)| self.rules.strictness == Strictness::Strict && !pod.is_terminating());
+        pods.flat_map(|(first, pod)| {
+            differing(&first.fields, &pod.fields).filter_map(|(path, _, value)| {
+                let label = path.strip_prefix(".metadata.labels.")?;
+                Some((self.workload(pod)?, format!(".~pods.{label}={}", value.map_or("", text))))
+            })
+        })
     }
 
     /// Records the values that the cluster has allocated to an object, and keeps the object if it may quote others.
@@ -310,6 +334,9 @@ impl Journal {
         let change = Change::of(previous.as_deref(), event.value.as_ref().map(|_| object.as_ref()));
         let stopped = previous.as_ref().filter(|old| old.stops_pods(event.value.as_ref().map(|_| object.as_ref())));
         let stops = stopped.and_then(|old| self.workload(old));
+        if effect == Effect::Created && object.is_derived && object.id.builtin_kind() == "Pod" {
+            self.new_pods.insert(event.key.clone(), object.clone());
+        }
         if effect == Effect::Created && is_ownerless {
             self.stillborn.insert(object.uid.clone());
         }

@@ -82,6 +82,11 @@ impl<'a> Endpoint<'a> {
         Ok(Endpoint { port, certificate, variables, _reservation: reservation })
     }
 
+    /// Returns whether a webhook is routed to the port, and nothing listens there.
+    pub async fn is_unserved(&self) -> bool {
+        self.certificate.is_needed() && tokio::net::TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.is_err()
+    }
+
     /// Returns the server's routes to this endpoint. They still work after the operator has injected a CA of its own.
     pub fn routing(&self) -> Routing {
         let destination = Destination::Address(Ipv4Addr::LOCALHOST.to_string(), self.port);

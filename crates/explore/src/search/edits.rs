@@ -7,7 +7,7 @@ use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Id, Symptom};
 use crate::verdict::edit_shortfall;
-use crate::{Coverage, Error, inputs};
+use crate::{Coverage, Error, Limit, inputs};
 use std::collections::BTreeSet;
 
 /// How often edits are selected. Each further round replaces those that were rejected, which have tested nothing.
@@ -61,7 +61,8 @@ impl History<'_> {
         }
         let results: Vec<Coverage> = tried.iter().map(|result| result.coverage).collect();
         if !results.is_empty() && results.iter().all(|result| *result == Coverage::Rejected) {
-            search.warn("the server rejected every selected edit, so none was tested".to_owned());
+            let message = "the server rejected every selected edit; try another --seed, or pass edits as steps";
+            search.doubt(Some(Limit::Incomplete), message.to_owned());
         }
         if let Some(doubt) = edit_shortfall(&results) {
             search.outcome.lock().doubt(doubt, &search.checks.accept);

@@ -266,6 +266,15 @@ impl<'a> History<'a> {
                 self.search.doubt(Some(Limit::MissingWork), message);
             }
         }
+        let is_new = |symptom: &&Symptom| self.hinted.lock().insert((*symptom).clone());
+        let is_checked = self.search.checks.oracles.contains(&Oracle::History);
+        let may_be_omitted =
+            |symptom: &&Symptom| is_checked && inputs::may_be_omitted(symptom, &run.checkpoints[..=step]);
+        for symptom in tolerated.iter().filter(may_be_omitted).filter(is_new) {
+            let message =
+                format!("the operator may have omitted work after `{steps}`: unlike in a new cluster, {symptom}");
+            self.search.doubt(Some(Limit::Unverified), message);
+        }
         let hints = &mut self.search.outcome.lock().hints;
         for (workload, _) in after.renewed.iter().filter(|(_, path)| path == Object::TEMPLATE) {
             if !after.updated.iter().any(|(id, path)| id == workload && is_within(path, Object::TEMPLATE)) {
@@ -273,7 +282,6 @@ impl<'a> History<'a> {
                     .insert(format!("{workload} replaces its Pods only for a new time, UUID or order in its template"));
             }
         }
-        let is_new = |symptom: &&Symptom| self.hinted.lock().insert((*symptom).clone());
         let mut objects = BTreeSet::new();
         let shown = tolerated.iter().filter(|symptom| objects.insert(symptom.object())).filter(is_new);
         hints.extend(shown.map(|symptom| format!("after `{steps}`, unlike in a new cluster: {symptom}")));

@@ -87,6 +87,10 @@ impl Search<'_> {
         {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
+        if is_given && runs[0].lacks_webhook {
+            let message = "the operator does not listen at STANCHION_WEBHOOK_PORT, so its webhooks were not tested";
+            self.doubt(Some(Limit::MissingWork), message.to_owned());
+        }
         if is_declared && is_strict {
             self.note_missing_crds(&reference.sequence.actions, &runs[0]);
             for id in evidence::neglected(&reference.sequence.actions, &runs[0], &self.controlled_kinds) {
@@ -271,7 +275,8 @@ impl Search<'_> {
             run.checkpoints.iter().flat_map(|state| state.mentioned()).map(|it| &it.id).collect();
         let writes = run.activities.iter().flat_map(|activity| &activity.writes);
         for write in writes.filter(|write| !compared.contains(&write.id)) {
-            hints.insert(format!("the operator writes {} that are not compared", write.resource));
+            let scope = if write.id.builtin_kind() == "Pod" { ", except for their labels" } else { "" };
+            hints.insert(format!("the operator writes {} that are not compared{scope}", write.resource));
         }
     }
 

@@ -13,7 +13,7 @@ use crate::plan::plan;
 use crate::priority::{self, Planned};
 use crate::project::{self, Project};
 use crate::reference::{self, Reference, stuck_deletions};
-use crate::report::{missing_crds, unusable};
+use crate::report::{last_request, missing_crds, unusable};
 use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::{Recording, Runner, Trial};
 use crate::scenario::{Action, Sequence};
@@ -565,7 +565,9 @@ impl Search<'_> {
                 if reference.has_agreed_by_chance(gravest) {
                     self.warn(format!("this occurred, but the undisturbed runs vary too: {gravest} {circumstance}"));
                 } else {
-                    self.unrepeated(gravest, &circumstance);
+                    // No files are saved for it, so the message has the only clue.
+                    let last = last_request(&run, gravest).map(|request| format!(" (last change: {request})"));
+                    self.unrepeated(gravest, &(circumstance + &last.unwrap_or_default()));
                 }
                 return Ok(true);
             }

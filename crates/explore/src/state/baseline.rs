@@ -333,7 +333,8 @@ fn may_be_chance(symptom: &Symptom, actual: &View, expected: &[&View]) -> bool {
     match symptom {
         Symptom::Mismatch { other, .. } => other.builtin_kind() != "Secret",
         Symptom::Field { actual: value, .. } if value.as_deref() != Some("\"\"") => {
-            Variation(expected).malformed(actual).contains(symptom) && !misrendered(actual, expected).contains(symptom)
+            let found = [Variation(expected).malformed(actual), Variation(expected).other_uuids(actual)].concat();
+            found.contains(symptom) && !misrendered(actual, expected).contains(symptom)
         }
         _ => false,
     }
@@ -347,6 +348,7 @@ fn compare_states(actual: &View, expected: &[&View]) -> Vec<Symptom> {
             symptoms.push(symptom);
         }
     }
+    symptoms.extend(Variation(expected).other_uuids(actual));
     symptoms.extend(Links::learn(expected).broken(actual));
     for (object, count, expected) in outliers(actual, expected, |view| &view.counts) {
         symptoms.push(match actual.get(&object, Object::DELETION).and(actual.get(&object, ".metadata.finalizers")) {
@@ -498,7 +500,7 @@ mod tests {
             ("> > Db/a=#=todo", "> > Db/a=#=todo", ""),
             ("> > Db/a=fixed", "> > Db/a=fixed=wrong", ""),
             ("> Db/a=# > Db/a=x#", "> Db/a=# > Db/a=x#=#", ""),
-            ("Db/a=# > Db/a=# > Db/a=#", "Db/a=# > Db/a=# > Db/a=r9=#", ""),
+            ("Db/a=# > Db/a=# > Db/a=#", "Db/a=# > Db/a=# > Db/a=r9=#", "Db a gets a new value for data.key"),
             ("> > Db/a", "> > Db/a ~Db/a", "Db a gets a new value for spec.template"),
             ("> > Db/a ~Db/a", "> > Db/a ~Db/a", ""),
             ("> > Db/a ~Db/a", "> > Db/a ~Db/a ~Db/a", "Db a gets a new value for spec.template"),
@@ -517,6 +519,13 @@ mod tests {
         let baseline = Baseline::new(&[&bad, &good, &good], None);
         assert_eq!(baseline.judge(0..1, &good[0], &bad[0])[0].to_string(), "Secret b is left behind");
         assert_eq!(baseline.masked().len(), 1);
+    }
+
+    #[test]
+    fn a_uuid_is_compared_if_the_references_agree_on_it() {
+        let [one, two] = [1, 2].map(|digit| format!("> Db/a=0000000{digit}-0000-5000-8000-000000000000"));
+        assert!(judge(&one, None, &two).starts_with("Db a has data.key: \"00000002-"));
+        assert_eq!(judge(&one, Some(&two), &two.replace('2', "3")), "");
     }
 
     #[test]

@@ -17,24 +17,26 @@ impl Object {
         let origins = [".spec.volumeName", ".spec.dataSource.name", ".spec.dataSourceRef.name"];
         self.id.builtin_kind() == "PersistentVolumeClaim" && origins.iter().all(|path| self.text_at(path).is_empty())
     }
+
+    /// Returns whether it is a StatefulSet that creates a claim from one of its templates.
+    pub fn has_template_of(&self, claim: &Id) -> bool {
+        let Some((stem, ordinal)) = claim.name.rsplit_once('-') else { return false };
+        let paths = (0..).map(|index| format!(".spec.volumeClaimTemplates.{index}.metadata.name"));
+        let mut templates = paths.map_while(|path| self.fields.get(&path)).map(text);
+        (self.id.builtin_kind(), claim.builtin_kind()) == ("StatefulSet", "PersistentVolumeClaim")
+            && self.id.namespace == claim.namespace
+            && ordinal.parse::<u32>().is_ok()
+            && templates.any(|template| {
+                let created = Id { name: format!("{template}-{}", self.id.name), ..claim.clone() };
+                Id { name: stem.to_owned(), ..claim.clone() }.stands_for(&created)
+            })
+    }
 }
 
 impl Checkpoint {
-    /// Returns whether a StatefulSet creates a claim from one of its templates.
+    /// Returns whether any StatefulSet creates a claim from one of its templates.
     pub fn has_template_of(&self, claim: &Id) -> bool {
-        let Some((stem, ordinal)) = claim.name.rsplit_once('-') else { return false };
-        let has_template = |set: &Object| {
-            let paths = (0..).map(|index| format!(".spec.volumeClaimTemplates.{index}.metadata.name"));
-            let mut templates = paths.map_while(|path| set.fields.get(&path)).map(text);
-            templates.any(|template| {
-                let created = Id { name: format!("{template}-{}", set.id.name), ..claim.clone() };
-                Id { name: stem.to_owned(), ..claim.clone() }.stands_for(&created)
-            })
-        };
-        let mut sets = self.objects.iter().filter(|object| object.id.builtin_kind() == "StatefulSet");
-        claim.builtin_kind() == "PersistentVolumeClaim"
-            && ordinal.parse::<u32>().is_ok()
-            && sets.any(|set| set.id.namespace == claim.namespace && has_template(set))
+        self.objects.iter().any(|object| object.has_template_of(claim))
     }
 
     /// Returns whether one update gives a claim the larger size that it has in a new cluster: it is bound, and its class

@@ -4,10 +4,10 @@ use super::loss::is_secret_value;
 use super::relation::Relation;
 use super::variation::{Part, Variation};
 use super::view::{View, shown};
-use super::{Id, Symptom, is_bookkeeping, is_within};
+use super::{Id, Object, Symptom, is_bookkeeping, is_within};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A value that differs in every run, and from which others may be derived.
+/// A generated value or a password, from which others may be derived.
 enum Source<'a> {
     Field(&'a Id, &'a str),
     Part(Part<'a>),
@@ -50,10 +50,12 @@ impl<'a> Links<'a> {
                 if is_within(path, ".metadata") && !is_secret_value(other, origin) {
                     continue;
                 }
+                // Any other use of a constant is the same in every run, and is compared directly.
+                let relations = if is_random(&values[index]) { &Relation::ALL[..] } else { &[Relation::PasswordHash] };
                 let holds = |relation: &Relation| {
                     texts.iter().zip(&values[index]).all(|(text, value)| relation.holds(text, value) == Some(true))
                 };
-                links.extend(Relation::ALL.into_iter().find(holds).map(|relation| (id, path, relation, index)));
+                links.extend(relations.iter().copied().find(holds).map(|relation| (id, path, relation, index)));
             }
         }
         Links { expected, sources, links }
@@ -72,18 +74,24 @@ impl<'a> Links<'a> {
         symptoms
     }
 
-    /// Returns the digests in data that may stand for a generated value of a Secret, but that no known relation verifies.
+    /// Returns the digests that may stand for a password, but that no known relation verifies. One in the variables of a
+    /// Pod usually only restarts it.
     pub fn unverified(&self) -> BTreeSet<(Id, String)> {
-        let (digests, values): (Vec<_>, Vec<_>) =
-            Variation(self.expected).parts().into_iter().partition(Part::is_digest);
         let is_verified = |part: &Part<'_>| {
-            self.links
-                .iter()
-                .any(|&(id, path, relation, _)| (id, path) == (part.id, part.path) && relation != Relation::Quote)
+            let mut links = self.links.iter().filter(|(.., relation, _)| *relation != Relation::Quote);
+            links.any(|&(id, path, ..)| (id, path) == (part.id, part.path))
         };
-        let has_password = values.iter().any(|part| is_secret_value(part.id, part.path));
-        let unverified =
-            digests.iter().filter(|part| has_password && is_within(part.path, ".data") && !is_verified(part));
+        let has_password = self
+            .sources
+            .iter()
+            .map(Source::field)
+            .any(|(id, path)| is_secret_value(id, path) || is_declared_password(id, path));
+        let mut digests = Variation(self.expected).parts();
+        digests.retain(|part| {
+            has_password && part.is_digest() && !part.is_mark() && !is_within(part.path, Object::TEMPLATE)
+        });
+        let verified = BTreeSet::from_iter(digests.iter().filter(|part| is_verified(part)).map(Part::slot));
+        let unverified = digests.iter().filter(|part| !verified.contains(part.slot()));
         unverified.map(|part| (part.id.clone(), shown(part.path))).collect()
     }
 }
@@ -98,10 +106,12 @@ fn sources<'a>(expected: &'a [&'a View]) -> BTreeMap<Vec<Vec<u8>>, Source<'a>> {
     let secrets = first.secret_values().map(|(id, path, _)| Source::Field(id, path));
     let services = first.objects.keys().filter(|id| id.builtin_kind() == "Service");
     let addresses = services.map(|id| Source::Field(id, ".spec.clusterIP"));
+    let passwords = first.values().filter(|(id, path, _)| is_declared_password(id, path));
+    let passwords = passwords.map(|(id, path, _)| Source::Field(id, path));
     let mut sources = BTreeMap::new();
-    for source in secrets.chain(addresses).chain(parts.into_iter().map(Source::Part)) {
+    for source in secrets.chain(passwords).chain(addresses).chain(parts.into_iter().map(Source::Part)) {
         let values: Option<Vec<_>> = expected.iter().map(|view| source.value(view)).collect();
-        if let Some(values) = values.filter(|values| is_random(values)) {
+        if let Some(values) = values {
             sources.entry(values).or_insert(source);
         }
     }
@@ -121,6 +131,10 @@ fn unequal_secrets(actual: &View, expected: &[&View]) -> Vec<Symptom> {
         }
     }
     symptoms
+}
+
+fn is_declared_password(id: &Id, path: &str) -> bool {
+    id.builtin_kind().is_empty() && is_within(path, ".spec") && path.to_lowercase().ends_with("password")
 }
 
 /// Returns whether a field is a message or a list item in a status, which may describe an earlier attempt.

@@ -11,9 +11,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
 use x509_parser::extensions::GeneralName;
+use x509_parser::pem::Pem;
 
+/// The number of seconds in a day.
+const DAY: i64 = 24 * 60 * 60;
 /// The length below which a value may occur in another by chance.
 pub(super) const MIN_QUOTE: usize = 6;
+
+/// The start of the paths of the fields that describe a certificate. The path of that certificate follows.
+pub(super) const CERTIFICATES: &str = ".~certificate";
 
 /// The unmasked scalars of an object by their paths. They are confidential, so they must never be shown.
 #[derive(Clone)]
@@ -74,6 +80,31 @@ impl Exact {
 
     pub(crate) fn is_certificate(&self, path: &str) -> bool {
         self.material(path) == Some(Material::Certificate)
+    }
+
+    /// Returns the parts of each PEM certificate that do not change when it is issued again.
+    pub(super) fn certificates(&self) -> Vec<(String, Value)> {
+        let describe = |pem: &[u8]| {
+            let pem = certificate_block(pem)?;
+            let certificate = pem.parse_x509().ok()?;
+            let alternatives = certificate.subject_alternative_name().ok()?.into_iter();
+            let names = alternatives.flat_map(|it| &it.value.general_names).filter_map(|name| match name {
+                GeneralName::DNSName(name) | GeneralName::URI(name) | GeneralName::RFC822Name(name) => Some(*name),
+                _ => None,
+            });
+            let names = Vec::from_iter(BTreeSet::from_iter(names)).join(" ");
+            let validity = certificate.validity();
+            let days = (validity.not_after.timestamp() - validity.not_before.timestamp() + DAY / 2) / DAY;
+            Some([
+                ("subject", certificate.subject().to_string().into()),
+                ("names", names.into()),
+                ("days", days.into()),
+            ])
+        };
+        let fields = self.0.iter().filter_map(|(path, value)| Some((path, describe(value)?)));
+        fields
+            .flat_map(|(path, parts)| parts.map(|(key, value)| (format!("{CERTIFICATES}{path}.{key}"), value)))
+            .collect()
     }
 
     /// Returns whether both have the same value at a path.
@@ -143,9 +174,13 @@ fn is_substituted(mut old: &[u8], mut new: &[u8], substitutions: &[Substitution<
     true
 }
 
+fn certificate_block(text: &[u8]) -> Option<Pem> {
+    Some(x509_parser::pem::parse_x509_pem(text.starts_with(b"-----BEGIN CERTIFICATE").then_some(text)?).ok()?.1)
+}
+
 /// Returns the IPv4 addresses in a PEM certificate. Its other bytes change whenever it is issued.
 pub(super) fn certified_addresses(pem: &[u8]) -> Option<Vec<u8>> {
-    let (_, pem) = x509_parser::pem::parse_x509_pem(pem.starts_with(b"-----BEGIN CERTIFICATE").then_some(pem)?).ok()?;
+    let pem = certificate_block(pem)?;
     let certificate = pem.parse_x509().ok()?;
     let names = &certificate.subject_alternative_name().ok()??.value.general_names;
     let addresses = names.iter().filter_map(|name| match name {

@@ -136,7 +136,9 @@ impl Generated<'_> {
         for step in 0..self.runs[0].len() {
             for part in Variation(&self.views(step)).parts() {
                 let Some(old) = part.content(before).filter(|old| part.slot().admits(old)) else { continue };
-                let is_data = !part.is_mark() && !part.is_digest() && !self.is_for_tls(part.id, part.path, before);
+                let is_in_name = before.objects.values().any(|object| object.id.name.contains(&old));
+                let is_data =
+                    !part.is_mark() && !part.is_digest() && !is_in_name && !self.is_for_tls(part.id, part.path, before);
                 let is_replaced =
                     after.exact(part.id, part.path).is_some_and(|new| Some(new) != before.exact(part.id, part.path));
                 // A placeholder occurs in several runs.
@@ -163,7 +165,9 @@ impl Generated<'_> {
         };
         let sources = view.secret_values().filter(|(id, key, _)| material(id, key).is_some() && has_certificate(id));
         let mut values = sources.filter_map(|(secret, key, _)| view.exact(secret, key));
-        view.exact(id, path).is_some_and(|text| values.any(|value| quotes(text, value) == Some(true)))
+        view.exact(id, path).is_some_and(|text| {
+            quotes(text, b"BEGIN CERTIFICATE") == Some(true) || values.any(|value| quotes(text, value) == Some(true))
+        })
     }
 
     fn views(&self, step: usize) -> Vec<&View> {
@@ -176,12 +180,15 @@ impl Generated<'_> {
         values.iter().any(|value| *value != values[0])
     }
 
-    /// Returns whether a value is in a Secret that the operator creates when it starts, or quotes such a value outside
-    /// Secrets and Pod templates.
+    /// Returns whether a value precedes the first step, is in a Secret that the operator creates when it starts, or quotes
+    /// such a value outside Secrets and Pod templates.
     pub fn is_from_start(&self, id: &Id, path: &str, actual: &View) -> bool {
         let is_early = |secret: &Id| self.runs.iter().any(|run| run[0].created.contains_key(secret));
         if is_secret_value(id, path) {
             return is_early(id);
+        }
+        if self.runs.iter().any(|run| run[0].get(id, path).is_some()) {
+            return true;
         }
         let Some(text) = actual.exact(id, path).filter(|_| !is_within(path, Object::TEMPLATE)) else {
             return false;
@@ -208,12 +215,14 @@ impl Generated<'_> {
             && is_word.unwrap_or_else(is_random_number)
     }
 
-    /// Returns whether the operator may renew a value whenever it starts. Such a value precedes the first step. In a
-    /// Secret, it must also be a certificate or its key, because data may depend on any other value.
+    /// Returns whether the operator may renew a value whenever it starts. Such a value precedes the first step. If it
+    /// is generated, it must also be a certificate, its key or a record of progress, because data may depend on any other.
     pub fn is_own(&self, id: &Id, path: &str) -> bool {
         self.runs.iter().map(|run| &run[0]).any(|start| {
             if !is_secret_value(id, path) {
-                return start.get(id, path).is_some();
+                let is_harmless =
+                    || is_bookkeeping(path) || !self.is_random(0, id, path) || self.is_for_tls(id, path, start);
+                return start.get(id, path).is_some() && is_harmless();
             }
             let issued = |id: &Id, path: &str| {
                 let is_written =

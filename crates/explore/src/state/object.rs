@@ -1,6 +1,6 @@
 //! Reduces an object to the fields that should not depend on timing.
 
-use super::exact::Exact;
+use super::exact::{CERTIFICATES, Exact};
 use super::order::{ORDER, order_field, ordered_lists};
 use super::{Fields, Ignore, differing, flatten_pruned, is_bookkeeping, is_within, symbols};
 use crate::checks::Strictness;
@@ -38,8 +38,8 @@ const INCIDENTAL: [(&str, &[&str]); 8] = [
     ("CronJob", &[".status"]),
     ("Node", &[".status"]),
 ];
-/// Parts of the paths of such fields in any kind.
-const INCIDENTAL_PARTS: [&str; 4] = ["/last-applied", "/last-handled", ".kube-api-access-", ".resourceVersion"];
+/// Parts of the keys of the annotations in which clients store an earlier version of their object.
+const SNAPSHOTS: [&str; 2] = ["/last-applied", "/last-handled"];
 
 /// The start of the addresses that simulated Pods get.
 const POD_NETWORK: &str = "10.244.";
@@ -131,6 +131,8 @@ pub(crate) struct Object {
 
 impl Object {
     pub const DELETION: &str = ".metadata.deletionTimestamp";
+    /// Set if the condition that reports readiness is about an earlier generation.
+    pub const OUTDATED_CONDITION: &str = ".status.~outdatedCondition";
     pub const TEMPLATE: &str = ".spec.template";
     /// The value of a field that has only a time or a UID. Within a longer text, `*` stands for one.
     pub const VOLATILE: &str = "<time or UID>";
@@ -251,6 +253,11 @@ impl Rules {
         })
     }
 
+    /// Returns whether the user leaves out a field, or one of its parents.
+    pub fn ignores(&self, id: &Id, path: &str) -> bool {
+        self.ignore.iter().any(|ignore| ignore.selects(id) && ancestors(path).any(|path| ignore.covers_field(path)))
+    }
+
     /// Adds the literals in a text of the user.
     pub fn with_literals(mut self, text: &str) -> Rules {
         let found = VOLATILE.iter().flat_map(|volatile| volatile.find_iter(text));
@@ -288,8 +295,8 @@ impl Rules {
         let has_stalled_status = self.has_pending_pods && (id.is_workload() || kind == "PodDisruptionBudget");
         let is_masked = |path: &str| {
             incidental.iter().any(|parent| is_within(path, parent)) && !(is_headless && path == ".spec.clusterIP")
-                || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
-                || self.masks_address(path)
+                || (kind == "Pod" && path.contains(".kube-api-access-"))
+                || self.is_incidental(path)
                 || (has_stalled_status && is_within(path, ".status"))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
@@ -297,6 +304,8 @@ impl Rules {
         let exact = Exact::of(&id, text(&metadata["uid"]), &value);
         let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
+        let implied =
+            if self.strictness == Strictness::Strict { implied_fields(&value, generation, &exact) } else { Vec::new() };
         normalize(&mut value, Place { exposure, generation, literals: &self.literals, in_status: false });
         // In a custom resource that the operator creates, any empty map can be a switch, as in `selfSigned: {}`.
         let has_switches =
@@ -309,6 +318,15 @@ impl Rules {
                 .filter(|it| text(it).starts_with(POD_NETWORK))
                 .for_each(|address| *address = "*".into());
         }
+        // The fields about a certificate are ignored with it.
+        let is_ignored = |path: &str| {
+            path.strip_prefix(CERTIFICATES)
+                .and_then(|it| it.rsplit_once('.'))
+                .is_some_and(|(it, _)| !fields.contains_key(it))
+        };
+        let implied =
+            Vec::from_iter(implied.into_iter().filter(|(path, _)| !is_ignored(path) && !self.ignores(&id, path)));
+        fields.extend(implied);
         for (path, keys) in lists {
             let order = order_field(&path, keys, &fields);
             fields.extend(order.filter(|(path, _)| !is_masked(path)));
@@ -327,21 +345,38 @@ impl Rules {
         })
     }
 
-    /// Returns whether a field has an address that depends on scheduling. A strict comparison has a symbol for that of a
-    /// Pod, and only a status can report that of its node.
-    fn masks_address(&self, path: &str) -> bool {
+    /// Returns whether a field of any kind records history or scheduling. A strict comparison trusts a name only in a
+    /// status and in the object's own metadata, and has a symbol for the address of a Pod.
+    fn is_incidental(&self, path: &str) -> bool {
         let is_host = path.contains(".hostIP") && !path.ends_with(".hostIPC");
+        let is_history = path.contains(".resourceVersion") || SNAPSHOTS.iter().any(|part| path.contains(part));
         match self.strictness {
-            Strictness::Lenient => is_host || path.contains(".podIP"),
-            Strictness::Strict => is_host && is_within(path, ".status"),
+            Strictness::Lenient => {
+                is_host || is_history || path.contains(".podIP") || path.contains(".kube-api-access-")
+            }
+            Strictness::Strict => (is_host || is_history) && is_bookkeeping(path),
         }
     }
+}
+
+/// Returns the fields that a strict comparison adds, because they show what a masked value or a condition is about.
+fn implied_fields(object: &Value, generation: &Value, exact: &Exact) -> Vec<(String, Value)> {
+    let conditions = items(&object["status"]["conditions"]).iter();
+    let mut proofs = conditions.filter(|condition| matches!(text(&condition["type"]), "Ready" | "Available"));
+    let is_outdated = proofs.any(|it| it["observedGeneration"].is_number() && it["observedGeneration"] != *generation);
+    let outdated = is_outdated.then(|| (Object::OUTDATED_CONDITION.to_owned(), true.into()));
+    exact.certificates().into_iter().chain(outdated).collect()
 }
 
 /// Returns whether the server has generated the end of an object's name.
 pub(super) fn has_generated_name(id: &Id, metadata: &Value) -> bool {
     let prefix = text(&metadata["generateName"]);
     !prefix.is_empty() && id.name.len() == prefix.len().min(58) + 5
+}
+
+/// Returns a path, and each of its parents.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('.').skip(1).map(|(end, _)| &path[..end]).chain([path])
 }
 
 /// Returns whether a path names a label selector or an item of a list, such as a rule of a NetworkPolicy.
@@ -354,6 +389,11 @@ fn matches_all_if_empty(path: &str) -> bool {
 pub(crate) fn is_lock(object: &Value) -> bool {
     (object["kind"] == "Lease" && object["spec"]["leaseDurationSeconds"].is_number())
         || object["metadata"]["annotations"]["control-plane.alpha.kubernetes.io/leader"].is_string()
+}
+
+/// Returns the UUIDs in a text.
+pub(super) fn uuids(text: &str) -> Vec<&str> {
+    UUID.iter().flat_map(|uuid| uuid.find_iter(text)).map(|found| found.as_str()).collect()
 }
 
 /// Returns whether a text contains a UID or a time.
@@ -462,8 +502,7 @@ fn digests(object: &Value, is_workload: bool, is_masked: impl Fn(&str) -> bool) 
             },
             _ if is_workload && is_within(&path, Object::TEMPLATE) => (path, value).hash(&mut template),
             _ => {
-                let found = UUID.iter().flat_map(|uuid| uuid.find_iter(text(value))).map(|it| it.as_str());
-                let uuids: Vec<&str> = found.collect();
+                let uuids = uuids(text(value));
                 digests.extend((!uuids.is_empty()).then(|| (path, MASK_KEY.hash_one(uuids))));
             }
         }
@@ -619,6 +658,35 @@ mod tests {
         {
             let fields = Rules { strictness, ..Rules::default() }.reduce(object.clone()).unwrap().fields;
             assert_eq!(String::from_iter(fields.into_keys()), expected);
+        }
+    }
+
+    #[test]
+    fn only_an_objects_own_annotation_is_a_snapshot() {
+        let metadata = json!({"annotations": {"a.io/last-applied": "a"}});
+        let object = Rules::default().reduce(json!({"metadata": metadata, "spec": {"metadata": metadata}})).unwrap();
+        assert_eq!(Vec::from_iter(object.fields.keys()), [".spec.metadata.annotations.a.io/last-applied"]);
+    }
+
+    #[test]
+    fn the_names_of_a_certificate_are_compared_unless_it_is_ignored() {
+        let pem = rcgen::generate_simple_self_signed(["b".into(), "a".into(), "10.0.0.2".into()]).unwrap().cert.pem();
+        for (ignore, expected) in [("Pod", Some("a b")), ("*:data.tls.crt", None), ("*:~certificate", None)] {
+            let rules = Rules { ignore: vec![ignore.parse().unwrap()], ..Rules::default() };
+            let fields = rules.reduce(json!({"metadata": {}, "data": {"tls.crt": pem}})).unwrap().fields;
+            assert_eq!(fields.get(".~certificate.data.tls.crt.names").map(text), expected, "{ignore}");
+        }
+    }
+
+    #[test]
+    fn readiness_for_an_earlier_generation_is_marked() {
+        for (observed, expected) in [(json!(1), true), (json!(2), false), (Value::Null, false)] {
+            let conditions = json!([{"type": "Ready", "status": "True", "observedGeneration": observed}]);
+            let object = json!({"metadata": {"generation": 2}, "status": {"conditions": conditions}});
+            assert_eq!(
+                Rules::default().reduce(object).unwrap().fields.contains_key(Object::OUTDATED_CONDITION),
+                expected
+            );
         }
     }
 

@@ -13,6 +13,8 @@ use x509_parser::pem::Pem;
 
 /// The number of characters from which a truncated digest is recognized.
 const DIGEST_START: usize = 8;
+/// The number of bytes that bcrypt reads. A longer value is a file or a key.
+const MAX_PASSWORD: usize = 72;
 
 /// Matches a bcrypt hash whose cost, up to 12, allows a verification in every run.
 static BCRYPT: LazyLock<Option<Regex>> =
@@ -47,7 +49,8 @@ impl Relation {
             Relation::Quote => return quotes(text, source),
             Relation::Digest => [source, STANDARD.encode(source).as_bytes()].iter().any(|it| has_digest(text, it)),
             Relation::PasswordHash => {
-                BCRYPT.iter().flat_map(|hash| hash.find_iter(text)).any(|hash| verifies(hash.as_bytes(), source))
+                let mut hashes = BCRYPT.iter().flat_map(|hash| hash.find_iter(text));
+                source.len() <= MAX_PASSWORD && hashes.any(|hash| verifies(hash.as_bytes(), source))
             }
             Relation::Key => any_pair(text, source, is_key_of),
             Relation::Issuer => any_pair(text, source, is_signed_by),

@@ -4,9 +4,10 @@
 //! generated part must resemble those of the references. [`super::copies`] checks what is derived from those parts.
 
 use super::generated::different_text;
+use super::object::uuids;
 use super::outline::{Outline, Slot, tokens};
 use super::view::{View, shown};
-use super::{Id, Readiness, Symptom, is_bookkeeping, is_within};
+use super::{Id, Object, Readiness, Symptom, is_bookkeeping, is_within, text};
 use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -15,8 +16,8 @@ use std::sync::LazyLock;
 
 /// Matches the names and the prefixes of digests.
 static DIGEST: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    let names = r"(hash(ed)?|digest|checksum|sum|sha-?\d+|md5|bcrypt|scram|verifier|htpasswd)([^a-z]|$|pass)";
-    Regex::new(&format!(r"(?i){names}|\$(\d[a-z]?|apr1|argon2[a-z]*)\$|\{{s?sha\d*\}}")).ok()
+    let names = r"(hash(ed)?|digest|checksum|sum|sha-?\d+|md5|bcrypt|pbkdf2|scram|verifier|htpasswd)([^a-z]|$|pass)";
+    Regex::new(&format!(r"(?i){names}|\$(\d[a-z]?|apr1|argon2[a-z]*)\$|\{{(s?sha\d*|crypt)\}}")).ok()
 });
 
 /// The views of the references after one step.
@@ -44,6 +45,24 @@ impl<'a> Variation<'a> {
                 false => different_text(id, path, outline.conceal(&text), outline.text()),
             })
         });
+        symptoms.collect()
+    }
+
+    /// Finds the UUIDs that differ from one that is the same in every reference, as one that is derived from a name is.
+    pub fn other_uuids(self, actual: &View) -> Vec<Symptom> {
+        let [first, _, ..] = self.0 else { return Vec::new() };
+        let symptoms = first.values().filter(|(id, path, value)| actual.get(id, path) == Some(value)).filter_map(
+            |(id, path, value)| {
+                let in_view = |view: &View| Some(uuids(&view.exact_text(id, path)?).join(" "));
+                let is_masked = text(value) == Object::VOLATILE || text(value).contains('*');
+                let usual = is_masked.then(|| in_view(first))?.filter(|_| !is_within(path, ".status"))?;
+                let found = in_view(actual).filter(|found| *found != usual)?;
+                self.0
+                    .iter()
+                    .all(|view| in_view(view).as_ref() == Some(&usual))
+                    .then(|| different_text(id, path, found, usual))
+            },
+        );
         symptoms.collect()
     }
 
