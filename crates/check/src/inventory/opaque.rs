@@ -24,7 +24,7 @@ pub(crate) enum Opaque {
     Values,
     /// The objects of an installation are known, but those of an upgrade are not.
     Upgrade,
-    /// The objects are those for a cluster without the custom APIs that the chart tests. With them, some may be absent.
+    /// The objects are those for the assumed version, without the custom APIs that the chart tests. Otherwise some may be absent.
     Apis,
     /// The objects are known, but another version of the chart can treat an unknown value differently.
     Variables,
@@ -58,7 +58,7 @@ impl Opaque {
             Opaque::Lookup => "a chart that reads the cluster with `lookup`",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
-            Opaque::Apis => "a chart whose objects depend on APIs that the cluster may have",
+            Opaque::Apis => "a chart whose objects depend on the cluster's version, or on APIs that it may have",
             Opaque::Variables => "a chart that was rendered with placeholders for unknown values",
             Opaque::Excluded => "files that --exclude leaves out",
             Opaque::Clusters => "the clusters that a generator selects",

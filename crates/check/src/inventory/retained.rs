@@ -41,6 +41,11 @@ impl Retained {
         covers("volumeName") && (covers("storageClassName") || claim.at(&["spec", "storageClassName"]).is_some())
     }
 
+    /// Returns whether an update keeps values of a Secret.
+    pub fn keeps_data(&self) -> bool {
+        self.paths.iter().any(|path| path.first().is_some_and(|key| key == "data"))
+    }
+
     /// Returns a copy of `old` that does not differ from `new` in the retained fields, if there are any.
     pub fn align(&self, old: &Value, new: &Value) -> Option<Value> {
         let mut aligned = (!self.paths.is_empty()).then(|| old.clone())?;

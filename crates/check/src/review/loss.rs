@@ -3,7 +3,7 @@
 use super::harmless::{self, STORAGE_KEYS};
 use super::{Renderings, Review, volumes};
 use crate::input::{is_namespaced, qualified_name, type_of};
-use crate::inventory::Entry;
+use crate::inventory::{Entry, Retained};
 use crate::platform;
 use crate::repository::fields::{entries, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
@@ -93,6 +93,13 @@ pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, sett
     }
     if !settings.reviews {
         return None;
+    }
+    let inputs = [before, after].map(|entry| &entry.manifest.regenerated_from);
+    let is_regenerated = inputs[1].is_some() && inputs[0] != inputs[1] && !after.deployer.runs_as_hook(new);
+    if is_regenerated && !Retained::of(after.deployer, new).keeps_data() {
+        return Some(Loss::Data(
+            "its chart generates new values in each upgrade, which replace the present ones".to_owned(),
+        ));
     }
     let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
     if owners.iter().any(|owner| !old_owners.contains(owner)) {

@@ -13,7 +13,7 @@ const FREE_FORM: &str = "annotations binaryData data elements inputs parameters 
 const RESTRICTED_MAPS: &str = "hard labels limits matchLabels nodeSelector requests selector";
 /// The last words of the keys that name another object, select an option, or set an amount.
 const LAST_WORDS: &str = "available chart class completions count cpu effect finalizers force group groups host \
-    hostnames hosts image instances interval kind limit memory mode modes name names namespace operator options \
+    hostnames hosts image instances interval kind limit memory mode modes name names namespace operator \
     parallelism path policy port project protocol replicas resources revision schedule seconds size storage surge tag \
     threshold timeout type unavailable utilization verbs version weight";
 /// Other keys of that sort, whose last word is too general.
@@ -27,8 +27,8 @@ pub(super) fn is_public(field: &str, value: &Value) -> bool {
     let steps = path::parse(field, false);
     let is_item = |step: &str| step.starts_with("name=") || step.parse::<usize>().is_ok();
     let keys = Vec::from_iter(steps.iter().map(String::as_str).filter(|step| !is_item(step)));
-    // A query or a further line can carry anything.
-    let is_one_value = value.as_str().is_none_or(|text| !text.contains(['?', '\n']));
+    // A query, an assignment or a further line can carry anything.
+    let is_one_value = value.as_str().is_none_or(|text| !text.contains(['?', '=', '\n']));
     let has_known_purpose = match keys[..] {
         _ if keys.iter().any(|key| lists(FREE_FORM, key)) => false,
         [.., parent, _] if lists(RESTRICTED_MAPS, parent) => true,

@@ -20,8 +20,11 @@ use std::path::{Path, PathBuf};
 /// The types of volumes whose content comes from other objects.
 const DERIVED_TYPES: [&str; 6] = ["configMap", "downwardAPI", "gitRepo", "image", "projected", "secret"];
 
-/// The paths that belong to a node's operating system.
-const SYSTEM_PATHS: [&str; 8] = ["/dev", "/etc/localtime", "/lib", "/proc", "/run", "/sys", "/var/log", "/var/run"];
+/// The directories whose whole content belongs to a node's operating system.
+const SYSTEM_PATHS: [&str; 7] =
+    ["/dev", "/etc/localtime", "/lib/firmware", "/lib/modules", "/proc", "/sys", "/var/log"];
+/// The directories with the sockets of its services. Further down, disks can be mounted.
+const RUNTIME_PATHS: [&str; 2] = ["/run", "/var/run"];
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Storage {
@@ -322,7 +325,11 @@ fn may_bind_host_path(claim: &Value, volume: &Value) -> bool {
 /// Returns the storage of a volume that names no claim. Any type that is not known here may hold data.
 fn inline_storage(volume: &Value) -> Storage {
     let host_path = Path::new(text(volume, &["hostPath", "path"]));
-    let is_of_system = SYSTEM_PATHS.iter().any(|path| host_path.starts_with(path));
+    let is_service = |rest: &Path| {
+        rest.iter().count() <= 1 && rest != Path::new("media") || rest.extension().is_some_and(|it| it == "sock")
+    };
+    let is_of_system = SYSTEM_PATHS.iter().any(|path| host_path.starts_with(path))
+        || RUNTIME_PATHS.iter().any(|path| host_path.strip_prefix(path).is_ok_and(is_service));
     match entries(volume, &[]).find(|(_, source)| source.as_object().is_some()) {
         None | Some(("emptyDir" | "ephemeral", _)) => Storage::Scratch,
         Some((key, source)) if DERIVED_TYPES.contains(&key) || is_of_system || is_true(source, &["readOnly"]) => {

@@ -10,11 +10,16 @@ use std::path::Path;
 
 /// Limits the nesting of dependencies, which links can make endless.
 const MAX_DEPTH: usize = 8;
+/// The functions that generate a password or a key, besides those whose names start with `rand`.
+const RANDOM: [&str; 3] = ["genPrivateKey", "shuffle", "uuidv4"];
 
 /// The parts of the cluster that the templates of a chart and of its dependencies read.
 #[derive(Default)]
 pub(super) struct Reads {
     pub calls_lookup: bool,
+    pub reads_version: bool,
+    /// Whether they call a function whose result differs in each rendering.
+    pub is_random: bool,
     /// The custom APIs whose presence they may test.
     pub apis: BTreeSet<String>,
 }
@@ -29,6 +34,8 @@ impl Reads {
 
     fn add_template(&mut self, text: &str) {
         self.calls_lookup |= calls(text, |function| function == "lookup");
+        self.reads_version |= text.contains("KubeVersion");
+        self.is_random |= calls(text, |function| function.starts_with("rand") || RANDOM.contains(&function));
         // The name can reach the test through a variable or a helper.
         if text.to_ascii_lowercase().contains("apiversions") {
             self.apis.extend(text.split(['"', '`']).filter(|it| capabilities::is_custom_entry(it)).map(str::to_owned));

@@ -10,7 +10,7 @@ use crate::inventory::phase::Phase;
 use crate::inventory::{Opaque, Packaging, Tool};
 use crate::repository::fields::{add_metadata, list};
 use crate::repository::process::RunError;
-use crate::repository::{Build, Context, kustomize, paths, targets};
+use crate::repository::{Build, Context, cache, kustomize, paths, targets};
 use crate::review::loss::is_data;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
@@ -19,6 +19,9 @@ use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// The oldest version that a cluster is assumed to have.
+const OLDEST_CLUSTER: &str = "1.25.0";
 
 /// Renders a release for each Kubernetes version of the check.
 pub(in crate::repository) fn render_for_each_version(context: &Context<'_>, release: &Release) -> Build {
@@ -38,7 +41,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     rendering.inspects_chart = context.sources.reviews;
     rendering.inspects_record = release.is_recorded();
     let manifests = rendering.run();
-    let Rendering { mut build, missing, unknown_apis, reads_revision, .. } = rendering;
+    let Rendering { mut build, missing, unknown_apis, reads_revision, reads_version, random_inputs, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
     let is_library = release.directory().is_some_and(|chart| is_library(chart));
     let is_stand_in = release.is_stand_in();
@@ -73,7 +76,16 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             ..Rendering::new(context, release, version, flags)
         };
         if release.upgrade_flags.is_some() {
-            add_upgrade(upgrade(2), &mut build);
+            add_upgrade(upgrade(2), random_inputs.as_ref(), &mut build);
+        } else if random_inputs.is_some() && release.owner.is_some() {
+            // The flag has no effect on the objects, but keeps the cache from returning the first rendering.
+            let flags = [&release.flags[..], &["--description=again".to_owned()]].concat();
+            let again =
+                variant(Rendering::new(context, release, version, &flags), "again", Opaque::Upgrade, &mut build);
+            mark_generated(&mut build.manifests, &mut again.unwrap_or_default().manifests, random_inputs.as_ref());
+        }
+        if reads_version && context.sources.versions.is_empty() {
+            compare_versions(context, release, version, &mut build);
         }
         if reads_revision {
             add_next_revision(upgrade(3), &mut build);
@@ -105,21 +117,45 @@ fn variant(mut rendering: Rendering<'_>, title: &str, unknown: Opaque, build: &m
 }
 
 /// Adds the objects of an upgrade to those of the installation, and marks the ones that only one of them has.
-fn add_upgrade(rendering: Rendering<'_>, build: &mut Build) {
+fn add_upgrade(rendering: Rendering<'_>, random_inputs: Option<&String>, build: &mut Build) {
     let Some(mut upgrade) = variant(rendering, "as an upgrade", Opaque::Upgrade, build) else { return };
     for installed in &mut build.manifests {
         match upgrade.manifests.iter().position(|upgraded| upgraded.value == installed.value) {
             Some(position) => drop(upgrade.manifests.remove(position)),
             None => installed.phase = Some(Phase::Install),
         }
-        let mut others = upgrade.manifests.iter_mut();
-        if let Some(upgraded) = others.find(|upgraded| is_regenerated(&installed.value, &upgraded.value)) {
-            installed.has_generated_data = true;
-            upgraded.has_generated_data = true;
-        }
     }
+    mark_generated(&mut build.manifests, &mut upgrade.manifests, random_inputs);
     let upgraded = upgrade.manifests.into_iter();
     build.manifests.extend(upgraded.map(|manifest| Manifest { phase: Some(Phase::Upgrade), ..manifest }));
+}
+
+/// Marks the Secrets that have other values in a second rendering of the same release.
+fn mark_generated(first: &mut [Manifest], second: &mut [Manifest], random_inputs: Option<&String>) {
+    for manifest in first {
+        let Some(other) = second.iter_mut().find(|other| is_regenerated(&manifest.value, &other.value)) else {
+            continue;
+        };
+        for secret in [manifest, other] {
+            secret.has_generated_data = true;
+            secret.regenerated_from = random_inputs.cloned();
+        }
+    }
+}
+
+/// Makes a release unknown if it has other data in another Kubernetes version than in the assumed one.
+fn compare_versions(context: &Context<'_>, release: &Release, assumed: Version, build: &mut Build) {
+    let data = |version: &str| {
+        let flags = [&[format!("--kube-version={version}")], &release.flags[..]].concat();
+        let manifests = Rendering::new(context, release, assumed, &flags).run()?;
+        Some(BTreeSet::from_iter(manifests.iter().filter(|it| is_data(&it.value)).map(Manifest::qualified_name)))
+    };
+    let usual = data(assumed.release());
+    // A chart that fails in a version does not run there.
+    let mut others = [OLDEST_CLUSTER, Version::NEWEST.release()].into_iter().filter_map(data);
+    if others.any(|other| Some(other) != usual) {
+        build.opaque(Opaque::Apis, Vec::new());
+    }
 }
 
 /// Returns whether two renderings of a Secret have different values. A certificate can be issued again.
@@ -174,6 +210,9 @@ struct Rendering<'a> {
     /// Whether to find the size of the release's record, and whether the chart reads its revision.
     inspects_record: bool,
     reads_revision: bool,
+    reads_version: bool,
+    /// A digest of the chart and the values, if the chart generates values and cannot look up the earlier ones.
+    random_inputs: Option<String>,
     /// The value of `.Release.Revision`, unless it is 1.
     revision: Option<u32>,
     /// The dependencies that were left out.
@@ -197,6 +236,8 @@ impl<'a> Rendering<'a> {
             inspects_chart: false,
             inspects_record: false,
             reads_revision: false,
+            reads_version: false,
+            random_inputs: None,
             revision: None,
             missing: Vec::new(),
             faults: Vec::new(),
@@ -271,9 +312,11 @@ impl<'a> Rendering<'a> {
         let templates = LazyCell::new(|| lookup::templates(&staged));
         let reads = if self.inspects_chart { lookup::Reads::of(&templates) } else { Default::default() };
         // Argo CD has no access to the cluster either, but Flux does.
-        if release.upgrade_flags.is_some() && reads.calls_lookup {
+        let reads_cluster = release.upgrade_flags.is_some() && reads.calls_lookup;
+        if reads_cluster {
             self.build.opaque(Opaque::Lookup, Vec::new());
         }
+        self.reads_version = reads.reads_version;
         if self.inspects_record && (context.sources.reviews || !context.previous.is_empty()) {
             let defaults = release.file_of_chart(context, "values.yaml").unwrap_or_default();
             self.reads_revision = revision::is_read(release, &defaults, &templates);
@@ -290,13 +333,21 @@ impl<'a> Rendering<'a> {
         self.unknown_apis = reads.apis.into_iter().filter(|api| types.clone().all(|known| known != api)).collect();
         command.args(types.map(|entry| format!("--api-versions={entry}"))).args(self.flags);
         let mut copies = Vec::new();
+        let mut inputs = self.flags.concat().into_bytes();
         for (index, layer) in release.values.iter().enumerate() {
             let (path, (name, text)) =
                 (root.join(format!("{index}.yaml")).display().to_string(), self.values(layer, chart)?);
-            std::fs::write(&path, text)?;
+            std::fs::write(&path, &text)?;
+            inputs.extend(text);
             // Helm splits the flag at commas.
             command.arg(format!("--values=\"{}\"", path.replace('"', "\"\"")));
             copies.push((path, name));
+        }
+        if reads.is_random && !reads_cluster {
+            let files =
+                ["Chart.yaml", "values.yaml"].into_iter().filter_map(|name| release.file_of_chart(context, name));
+            inputs.extend(files.flatten().chain(templates.iter().flat_map(|(_, text)| text.bytes())));
+            self.random_inputs = Some(cache::digest(&inputs));
         }
         let mut result = context.cache.run(&mut command, root);
         if result.as_ref().is_err_and(RunError::needs_network) {

@@ -160,6 +160,36 @@ fn a_password_that_a_chart_generates_is_data() {
         let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s}}\nstringData:\n  password: x{value}");
         let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &secret)];
         expect(&review(&files, &[(TEMPLATE, CONFIG_MAP)]), "data loss", is_lost);
-        expect(&review(&files, &[("chart/templates/b.yaml", CONFIG_MAP)]), "data loss", false);
+        expect(&review(&files, &[("chart/templates/b.yaml", CONFIG_MAP)]), "data loss", is_lost);
+        expect(&review(&files, &[("other.yaml", CONFIG_MAP)]), "data loss", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_upgrade_replaces_a_generated_password_unless_something_retains_it() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata:\n  password: {{ randAlphaNum 16 | b64enc }}";
+    let looked_up = format!(r#"{{{{ $old := lookup "v1" "Secret" "shop" "s" }}}}{secret}"#);
+    let application = APPLICATION.replace("path: apps", "path: chart");
+    let retaining = application.replace(
+        "syncPolicy: {",
+        "ignoreDifferences: [{kind: Secret, jsonPointers: [/data]}], syncPolicy: {syncOptions: [RespectIgnoreDifferences=true], ",
+    );
+    for (deployer, template, is_lost) in
+        [(RELEASE, &*looked_up, false), (&application, &looked_up, true), (&retaining, secret, false)]
+    {
+        let files = [CHART, ("release.yaml", deployer), (TEMPLATE, template)];
+        expect(&review(&files, &[("chart/values.yaml", "tag: two")]), "generates new values", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn data_that_depends_on_the_version_of_the_cluster_is_unknown() {
+    for (limit, is_unknown) in [("1.35", true), ("2.0", false)] {
+        let test = format!(r#"{{{{ if semverCompare "<{limit}-0" .Capabilities.KubeVersion.Version }}}}"#);
+        let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, CLAIM)];
+        let report = review(&files, &[(TEMPLATE, &format!("{test}\n{CLAIM}{{{{ end }}}}"))]);
+        expect(&report, "depend on the cluster's version", is_unknown);
     }
 }

@@ -222,6 +222,8 @@ fn any_lasting_volume_can_be_left_behind() {
         ("hostPath: {path: /srv/db}", "hostPath: {path: /srv/db, type: Directory}", false),
         ("hostPath: {path: /etc/pihole}", "hostPath: {path: /srv/pihole}", true),
         ("hostPath: {path: /dev/dri}", "emptyDir: {}", false),
+        ("hostPath: {path: /run/containerd/containerd.sock}", "hostPath: {path: /run/crio}", false),
+        ("hostPath: {path: /run/media/usb/a}", "hostPath: {path: /run/media/usb/b}", true),
         ("csi: {driver: smb.example}", "emptyDir: {}", true),
         ("configMap: {name: a}", "emptyDir: {}", false),
     ] {
