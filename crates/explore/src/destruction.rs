@@ -1,4 +1,4 @@
-//! Finds the data that an undisturbed step destroys although the user has not asked for that.
+//! Finds the data that an undisturbed step or an upgrade destroys although the user has not asked for that.
 //!
 //! A comparison of runs cannot show such a loss: every run has it, and a new cluster has no earlier data.
 
@@ -6,7 +6,7 @@ use crate::reference::losses_in;
 use crate::run::Recording;
 use crate::scenario::{Action, Step};
 use crate::state::{Baseline, Checkpoint, Id, Symptom, is_within};
-use crate::workloads::users_of;
+use crate::workloads::{directories, users_of};
 
 /// Describes the losses in the last of some steps. `baseline` shows which values are generated.
 pub(crate) fn unrequested(actions: &[Action], run: &Recording, baseline: &Baseline) -> Vec<String> {
@@ -25,24 +25,54 @@ pub(crate) fn unrequested(actions: &[Action], run: &Recording, baseline: &Baseli
     for (secret, path) in losses.overwritten().into_iter().filter(|(id, _)| is_users(id) && !is_changed_by_user(id)) {
         symptoms.insert(Symptom::Regenerated { object: secret.clone(), field: path[1..].to_owned() });
     }
+    symptoms.iter().map(Symptom::to_string).chain(displaced(before, after)).collect()
+}
+
+/// Describes the data that the Pods no longer find after an upgrade. Unlike an edit, that cannot ask to unmount a claim.
+pub(crate) fn of_upgrade(before: &Checkpoint, after: &Checkpoint) -> Vec<String> {
+    let is_unmounted = |claim: &&Id| {
+        let has_user = |state| !users_of(claim, state).is_empty();
+        let has_mount = |state| !directories(claim, state).is_empty();
+        (has_user(before) && !has_user(after)) || (has_mount(before) && !has_mount(after))
+    };
+    let unmounted = claims(before).filter(is_unmounted).map(|claim| format!("{claim} is no longer mounted"));
+    unmounted.chain(displaced(before, after)).collect()
+}
+
+/// Describes the claims that have given way to an empty one, or of which the Pods see another directory.
+fn displaced(before: &Checkpoint, after: &Checkpoint) -> Vec<String> {
     let abandoned = abandoned_claims(before, after).into_iter();
     let abandoned = abandoned.map(|(old, new)| format!("the empty {new} takes the place of {}", old.name));
-    symptoms.iter().map(Symptom::to_string).chain(abandoned).collect()
+    let is_shifted = |claim: &&Id| {
+        let [old, new] = [before, after].map(|state| directories(claim, state));
+        let is_chosen = old.symmetric_difference(&new).any(|it| is_named(it, before) || is_named(it, after));
+        !old.is_subset(&new) && !new.is_subset(&old) && !is_chosen
+    };
+    abandoned
+        .chain(claims(before).filter(is_shifted).map(|claim| format!("{claim} is mounted with another subPath")))
+        .collect()
+}
+
+fn claims(state: &Checkpoint) -> impl Iterator<Item = &Id> {
+    let claims = state.objects.iter().filter(|it| it.id.builtin_kind() == "PersistentVolumeClaim" && it.has_content());
+    claims.map(|claim| &claim.id)
+}
+
+/// Returns whether the spec of a custom resource has a name, other than its own.
+fn is_named(name: &str, state: &Checkpoint) -> bool {
+    let resources = state.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && it.id.name != name);
+    !name.is_empty()
+        && resources.flat_map(|it| &it.fields).any(|(path, value)| is_within(path, ".spec") && value == name)
 }
 
 /// Returns the claims that a step has deleted or unmounted, each with an empty one that it has created. A claim that a
 /// custom resource names is the user's choice.
 fn abandoned_claims<'a>(before: &'a Checkpoint, after: &'a Checkpoint) -> Vec<(&'a Id, &'a Id)> {
-    let is_chosen = |claim: &Id| {
-        let resources = after.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && it.id.name != claim.name);
-        resources.flat_map(|it| &it.fields).any(|(path, value)| is_within(path, ".spec") && *value == *claim.name)
-    };
     let exists = |state: &Checkpoint, id: &Id| state.objects.iter().any(|object| object.id == *id);
     let new = after.created.iter().filter(|new| new.is_empty_claim()).map(|claim| &claim.id);
-    let new = Vec::from_iter(new.filter(|id| exists(after, id) && !exists(before, id) && !is_chosen(id)));
-    let claims = before.objects.iter().filter(|it| it.id.builtin_kind() == "PersistentVolumeClaim" && it.has_content());
+    let new = Vec::from_iter(new.filter(|id| exists(after, id) && !exists(before, id) && !is_named(&id.name, after)));
     let is_left = |id: &&Id| !exists(after, id) || !users_of(id, before).is_subset(&users_of(id, after));
-    let left = claims.map(|claim| &claim.id).filter(is_left);
+    let left = claims(before).filter(is_left);
     left.filter_map(|old| Some((old, *new.iter().find(|new| new.namespace == old.namespace)?))).collect()
 }
 
@@ -52,6 +82,36 @@ mod tests {
     use crate::state::Rules;
     use serde_json::{Value, json};
     use std::sync::Arc;
+
+    #[test]
+    fn an_upgrade_must_keep_the_directory_of_a_claim_mounted() {
+        let state = |volume: Value, mounts: Value| {
+            let pod = json!({"volumes": [volume], "containers": [{"name": "a", "volumeMounts": mounts}]});
+            let objects = [
+                json!({"kind": "Deployment", "metadata": {}, "spec": {"template": {"spec": pod}}}),
+                json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data"}}),
+            ];
+            Checkpoint {
+                objects: objects.map(|it| Rules::default().reduce(it).unwrap().into()).into(),
+                ..Checkpoint::default()
+            }
+        };
+        let claim = json!({"name": "v", "persistentVolumeClaim": {"claimName": "data"}});
+        let before = state(claim.clone(), json!([{"name": "v", "mountPath": "/a"}]));
+        for (volume, mounts, expected) in [
+            (&claim, json!([{"name": "v", "mountPath": "/b"}]), 0),
+            (&claim, json!([{"name": "v", "mountPath": "/a"}, {"name": "v", "mountPath": "/b", "subPath": "b"}]), 0),
+            (&claim, json!([{"name": "v", "mountPath": "/a", "subPath": "b"}]), 1),
+            (&claim, json!([]), 1),
+            (&json!({"name": "v", "emptyDir": {}}), json!([{"name": "v", "mountPath": "/a"}]), 1),
+        ] {
+            assert_eq!(
+                of_upgrade(&before, &state(volume.clone(), mounts.clone())).len(),
+                expected,
+                "{volume} {mounts}"
+            );
+        }
+    }
 
     #[test]
     fn a_workload_may_move_only_to_a_claim_that_has_data_or_that_the_user_names() {

@@ -265,17 +265,21 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
     }
 }
 
-/// Returns whether a tolerated difference may also be work that the last of some `states` has omitted: a Job that has not
+/// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job that has not
 /// run for the new manifests, Pods of an earlier template, or a status that has never changed.
-pub(crate) fn may_be_omitted(difference: &Symptom, states: &[Checkpoint]) -> bool {
+pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
-    let runs_job = after.created.iter().any(|new| new.id.builtin_kind() == "Job");
+    // A Job that no new cluster runs, such as an upgrade, may stand in for one that only a new cluster does.
+    let mut extras = all.iter().filter_map(Symptom::surplus).filter(|(id, _)| id.builtin_kind() == "Job");
+    let runs_job = extras.any(|(job, _)| after.created.iter().any(|new| job.stands_for(&new.id)));
     match (object.builtin_kind(), difference) {
         ("Job", Symptom::Count { actual, expected, .. }) => {
             let has_run = states.iter().flat_map(|state| &state.created).any(|job| object.stands_for(&job.id));
             actual < expected && !has_run && !runs_job
         }
-        ("Job", Symptom::Field { field, .. }) => is_within(field, "spec") && !runs_job,
+        ("Job", Symptom::Field { field, .. } | Symptom::Mismatch { field, .. }) => {
+            is_within(field, "spec") && !runs_job
+        }
         ("", Symptom::Field { field, expected: Some(_), .. }) if is_within(field, "status") => {
             let path = format!(".{field}");
             let versions = states.iter().flat_map(|state| &state.objects).filter(|it| object.stands_for(&it.id));
@@ -589,7 +593,8 @@ mod tests {
             let before = Checkpoint { objects: vec![first.clone()], ..Checkpoint::default() };
             let created = Vec::from_iter(runs_job.then(|| job.clone()));
             let after = Checkpoint { objects: vec![second.clone()], created, ..Checkpoint::default() };
-            assert_eq!(may_be_omitted(&difference, &[before, after]), expected, "{difference}");
+            let extra = [Symptom::Count { object: job.id.clone(), actual: 1, expected: 0 }];
+            assert_eq!(may_be_omitted(&difference, &extra, &[before, after]), expected, "{difference}");
         }
     }
 

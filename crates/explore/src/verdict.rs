@@ -58,7 +58,7 @@ pub enum Limit {
     Incomplete,
     /// The operator shows no work, no longer does that of a replay, or its state cannot be compared with a new cluster.
     MissingWork,
-    /// An undisturbed step destroys data, which it may be meant to do.
+    /// An undisturbed step or an upgrade destroys data, which it may be meant to do.
     Destructive,
     /// A hash cannot be compared with its password, or a difference from a new cluster may be omitted work.
     Unverified,

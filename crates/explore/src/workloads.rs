@@ -19,13 +19,20 @@ const REFERENCES: [(&str, &str); 9] = [
     (".configMapKeyRef.name", "ConfigMap"),
 ];
 
-/// Returns the workloads that request Pods and have no ready one, unless they only wait for a later step.
+/// Returns the workloads, Jobs and Pods that are meant to run and do not, unless they only wait for a later step.
 pub(crate) fn stalled(states: &[Checkpoint]) -> BTreeSet<&Id> {
     let mut histories = BTreeMap::<&Id, Vec<bool>>::new();
-    for workload in states.iter().flat_map(|state| &state.objects).filter(|object| object.id.is_workload()) {
-        if count(workload, [".spec.replicas", ".status.desiredNumberScheduled"]) > 0 {
-            histories.entry(&workload.id).or_default().push(ready_pods(workload) > 0);
-        }
+    for object in states.iter().flat_map(|state| &state.objects) {
+        let has = |path: &str, value: Value| object.fields.get(path) == Some(&value);
+        let has_started = match object.id.builtin_kind() {
+            "Pod" => !has(".status.phase", "Pending".into()),
+            "Job" if !has(".spec.suspend", true.into()) => count(object, [".status.succeeded", ".status.failed"]) > 0,
+            _ if object.id.is_workload() && count(object, [".spec.replicas", ".status.desiredNumberScheduled"]) > 0 => {
+                ready_pods(object) > 0
+            }
+            _ => continue,
+        };
+        histories.entry(&object.id).or_default().push(has_started);
     }
     histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(id, _)| id).collect()
 }
@@ -46,7 +53,7 @@ fn ready_pods(workload: &Object) -> u64 {
     count(workload, [".status.readyReplicas", ".status.numberReady"])
 }
 
-/// Returns a number of Pods, given its path in a replicated workload and in a DaemonSet.
+/// Returns a number of Pods, given the two paths at which it can be.
 fn count(workload: &Object, paths: [&str; 2]) -> u64 {
     paths.iter().find_map(|path| workload.fields.get(*path)?.as_u64()).unwrap_or_default()
 }
@@ -58,13 +65,17 @@ pub(crate) type Need = (Id, Option<String>);
 /// start without most objects, which lets the exploration continue if another product would create one.
 pub(crate) fn missing_references(states: &[Checkpoint]) -> BTreeSet<(&Id, Need)> {
     let mut histories = BTreeMap::<(&Id, Need), Vec<bool>>::new();
-    for state in states {
-        for workload in state.objects.iter().filter(|object| object.id.is_workload() && !object.is_terminating()) {
+    for (step, state) in states.iter().enumerate() {
+        for workload in state.objects.iter().filter(|object| !object.is_terminating()) {
+            // A Job or a Pod has needed its objects only when it started.
+            let starts_once = matches!(workload.id.builtin_kind(), "Job" | "Pod");
+            let earlier = || states[..=step].iter().filter(move |_| starts_once).flat_map(Checkpoint::mentioned);
             for (needed, key) in needs(workload) {
                 let has_key = |object: &Object, key| {
                     ["data", "binaryData"].iter().any(|map| object.fields.contains_key(&format!(".{map}.{key}")))
                 };
-                let mut targets = state.objects.iter().filter(|object| needed.stands_for(&object.id));
+                let objects = state.objects.iter().map(Arc::as_ref).chain(earlier());
+                let mut targets = objects.filter(|object| needed.stands_for(&object.id));
                 let is_met = targets.any(|object| key.as_ref().is_none_or(|key| has_key(object, key)));
                 histories.entry((&workload.id, (needed, key))).or_default().push(is_met);
             }
@@ -98,10 +109,40 @@ pub(crate) fn users_of<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeSet<&'a Id
     neighbors.filter(|object| mounts(object)).map(|object| &object.id).collect()
 }
 
+/// Returns the `subPath` of each mount of a claim.
+pub(crate) fn directories<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeSet<&'a str> {
+    let users = users_of(claim, state);
+    let mut directories = BTreeSet::new();
+    for user in state.objects.iter().filter(|object| users.contains(&object.id)) {
+        let is_of_claim = |volume: &str| {
+            let source = format!(".volumes.{volume}.persistentVolumeClaim.claimName");
+            claim.name.starts_with(&format!("{volume}-{}-", user.id.name))
+                || user.fields.iter().any(|(path, name)| path.ends_with(&source) && *name == *claim.name)
+        };
+        for (path, volume) in user.fields.iter().filter(|(path, _)| path.contains(".volumeMounts.")) {
+            let Some(mount) = path.strip_suffix(".name").filter(|_| is_of_claim(text(volume))) else { continue };
+            let mut values =
+                ["subPath", "subPathExpr"].into_iter().filter_map(|key| user.fields.get(&format!("{mount}.{key}")));
+            directories.insert(values.next().map_or("", text));
+        }
+    }
+    directories
+}
+
+/// Returns the path of the Pod spec of an object that runs Pods.
+fn pod_spec(id: &Id) -> Option<&'static str> {
+    match id.builtin_kind() {
+        "Pod" => Some(".spec"),
+        "CronJob" => Some(".spec.jobTemplate.spec.template.spec"),
+        kind => (kind == "Job" || id.is_workload()).then_some(".spec.template.spec"),
+    }
+}
+
 /// Returns the objects without which the Pods of a workload do not start.
 fn needs(workload: &Object) -> BTreeSet<Need> {
     let mut needed = BTreeSet::new();
-    for (path, name) in workload.fields.iter().filter(|(path, _)| is_within(path, ".spec.template.spec")) {
+    let spec = pod_spec(&workload.id);
+    for (path, name) in workload.fields.iter().filter(|(path, _)| spec.is_some_and(|spec| is_within(path, spec))) {
         let Some((_, kind)) = REFERENCES.iter().find(|(end, _)| path.ends_with(end)) else { continue };
         let sibling = |key| workload.fields.get(&format!("{}.{key}", path.rsplit_once('.')?.0));
         // A claim template replaces the volume of the same name.
@@ -153,6 +194,10 @@ mod tests {
             ("DaemonSet", vec![daemons(1, 0)], 1),
             ("DaemonSet", vec![daemons(1, 1)], 0),
             ("DaemonSet", vec![daemons(0, 0)], 0),
+            ("Pod", vec![json!({"status": {"phase": "Pending"}})], 1),
+            ("Pod", vec![json!({"status": {"phase": "Succeeded"}})], 0),
+            ("Job", vec![json!({"status": {"active": 1}})], 1),
+            ("Job", vec![json!({"spec": {"suspend": true}}), json!({"status": {"succeeded": 1}})], 0),
         ] {
             let states = Vec::from_iter(versions.iter().cloned().map(|mut object| {
                 object["kind"] = kind.into();
@@ -209,6 +254,19 @@ mod tests {
             states.reverse();
             assert_eq!(missing_references(&states).is_empty(), pod.to_string().contains("optional"), "{pod}");
         }
+    }
+
+    #[test]
+    fn a_job_needs_its_objects_only_once() {
+        let metadata = json!({"name": "a"});
+        let [job, account] = [
+            json!({"kind": "Job", "metadata": metadata, "spec": {"template": {"spec": {"serviceAccountName": "a"}}}}),
+            json!({"kind": "ServiceAccount", "metadata": metadata}),
+        ]
+        .map(|object| Arc::new(Rules::default().reduce(object).unwrap()));
+        let states =
+            [vec![job.clone(), account], vec![job]].map(|objects| Checkpoint { objects, ..Checkpoint::default() });
+        assert_eq!([&states[..], &states[1..]].map(|states| missing_references(states).len()), [0, 1]);
     }
 
     #[test]

@@ -4,10 +4,19 @@ use crate::state::text;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use confidential::Redactor;
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
-/// The characters that surround a password in a URL or a configuration file.
-const DELIMITERS: &[char] = &['=', ':', '@', ' ', '\t', '\r', '\n', '"', '\'', ',', ';', '&', '<', '>'];
+/// The characters that can surround a password in a URL or a configuration file. It can contain them too.
+const DELIMITERS: &[char] = &['=', ':', '@', '/', ' ', '\t', '"', '\'', ',', ';', '&', '<', '>', '(', ')'];
+/// Parts of the lines that are likely to have a password.
+const SIGNS: [&str; 8] = ["@", "auth", "cred", "key", "pass", "pw", "secret", "token"];
+/// The lengths of the passwords that are sought within a value.
+const LENGTHS: RangeInclusive<usize> = 8..=128;
+/// The size from which a value is an archive or a bundle, whose parts nothing quotes.
+const MAX_VALUE: usize = 64 << 10;
 
 /// Notes the values of a Secret, and the passwords within them.
 pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
@@ -15,19 +24,35 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
         secrets.note_secrets(&secret);
     }
     let values = secret["data"].as_object().into_iter().flat_map(|data| data.values());
-    for value in values.filter_map(|value| String::from_utf8(STANDARD.decode(text(value)).ok()?).ok()) {
-        for word in value.split(DELIMITERS).filter(|word| may_be_password(word)) {
-            secrets.note_values(&word.into());
+    let values = values.filter_map(|value| String::from_utf8(STANDARD.decode(text(value)).ok()?).ok());
+    for value in values.filter(|value| value.len() < MAX_VALUE && !value.starts_with("-----BEGIN ")) {
+        for part in BTreeSet::from_iter(value.lines().flat_map(parts)) {
+            let decoded = percent_decode_str(part).decode_utf8_lossy();
+            let forms = BTreeSet::from([part, &decoded]);
+            forms.into_iter().filter(|form| may_be_password(form)).for_each(|form| secrets.note_values(&form.into()));
         }
     }
 }
 
-/// Returns whether a word mixes kinds of characters as a generated value does, and is neither a host nor a path.
-fn may_be_password(word: &str) -> bool {
-    let has = |class: fn(&u8) -> bool| word.as_bytes().iter().any(class);
-    let is_name = !has(u8::is_ascii_uppercase) && word.contains(['.', '/']);
+/// Returns the words of a line. If it is likely to have a password, any stretch of words between two delimiters counts.
+fn parts(line: &str) -> Vec<&str> {
+    let lowercase = line.to_lowercase();
+    let span = if SIGNS.iter().any(|sign| lowercase.contains(sign)) { 8 } else { 1 };
+    let ends = Vec::from_iter(line.match_indices(DELIMITERS).map(|(at, _)| at).chain([line.len()]));
+    let starts = [0].into_iter().chain(ends.iter().map(|end| end + 1)).take(ends.len());
+    let stretches =
+        starts.enumerate().flat_map(|(index, start)| ends[index..].iter().take(span).map(move |end| start..*end));
+    stretches.filter(|range| LENGTHS.contains(&range.len())).map(|range| &line[range]).collect()
+}
+
+/// Returns whether a text mixes kinds of characters as a generated value does, and is neither an address nor a path.
+fn may_be_password(text: &str) -> bool {
+    let has = |class: fn(&u8) -> bool| text.as_bytes().iter().any(class);
+    let is_plain =
+        text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"./:_- =".contains(&byte));
+    let is_address = is_plain && text.contains(['.', '/', ' ', ':']);
     let is_mixed = has(u8::is_ascii_digit) || (has(u8::is_ascii_uppercase) && has(u8::is_ascii_lowercase));
-    word.len() >= 8 && !is_name && (is_mixed || (word.len() >= 16 && !word.contains(['_', '-'])))
+    !is_address && (is_mixed || !is_plain || (text.len() >= 16 && !text.contains(['_', '-'])))
 }
 
 #[cfg(test)]
@@ -36,10 +61,17 @@ mod tests {
 
     #[test]
     fn a_password_within_a_value_is_masked_by_itself() {
-        let file = "url=postgres://app:k3Jd8s!q@db-0.example.com/shop\nmax_connections = 100\ntoken: zpqwxynmabcdrstu";
-        let mut secrets = Redactor::default();
-        note(&mut secrets, &serde_json::json!({"kind": "Secret", "data": {"a": STANDARD.encode(file)}}));
-        let message = secrets.redact("k3Jd8s!q zpqwxynmabcdrstu db-0.example.com max_connections");
-        assert_eq!(message, "*** *** db-0.example.com max_connections");
+        for (value, password) in [
+            ("url=pg://app:Zk3&pQ9;Lm2x@db-0.example.com/shop\nmax_connections = 100", "Zk3&pQ9;Lm2x"),
+            ("password = Tr0ub4:dor3X", "Tr0ub4:dor3X"),
+            ("scott/Oracle9Pass@db", "Oracle9Pass"),
+            ("pg://app:Enc0ded%40Pass%2F9@db", "Enc0ded@Pass/9"),
+            ("id: zpqwxynmabcdrstu", "zpqwxynmabcdrstu"),
+        ] {
+            let mut secrets = Redactor::default();
+            note(&mut secrets, &serde_json::json!({"kind": "Secret", "data": {"a": STANDARD.encode(value)}}));
+            let message = secrets.redact(&format!("[{password}] db-0.example.com max_connections"));
+            assert_eq!(message, "[***] db-0.example.com max_connections");
+        }
     }
 }

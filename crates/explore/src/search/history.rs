@@ -269,7 +269,7 @@ impl<'a> History<'a> {
         let is_new = |symptom: &&Symptom| self.hinted.lock().insert((*symptom).clone());
         let is_checked = self.search.checks.oracles.contains(&Oracle::History);
         let may_be_omitted =
-            |symptom: &&Symptom| is_checked && inputs::may_be_omitted(symptom, &run.checkpoints[..=step]);
+            |symptom: &&Symptom| is_checked && inputs::may_be_omitted(symptom, tolerated, &run.checkpoints[..=step]);
         for symptom in tolerated.iter().filter(may_be_omitted).filter(is_new) {
             let message =
                 format!("the operator may have omitted work after `{steps}`: unlike in a new cluster, {symptom}");

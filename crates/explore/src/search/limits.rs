@@ -177,16 +177,20 @@ impl Search<'_> {
         races
     }
 
-    /// Records a doubt for each loss of data in the last of some undisturbed steps, with the first steps that show it.
+    /// Records a doubt for each loss of data in the last of some undisturbed steps.
     pub(super) fn note_destruction(&self, actions: &[Action], run: &Recording, baseline: &Baseline) {
         if !self.checks.oracles.contains(&Oracle::History) {
             return;
         }
-        for loss in destruction::unrequested(actions, run, baseline) {
-            let start = format!("data may be lost without any fault: {loss} after ");
-            if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
-                self.doubt(Some(Limit::Destructive), format!("{start}`{}`", Sequence::describe(actions)));
-            }
+        let circumstance = format!("after `{}` without any fault", Sequence::describe(actions));
+        destruction::unrequested(actions, run, baseline).iter().for_each(|loss| self.note_loss(loss, &circumstance));
+    }
+
+    /// Records a doubt about a loss of data, with the first circumstance in which it occurs.
+    fn note_loss(&self, loss: &str, circumstance: &str) {
+        let start = format!("data may be lost: {loss} ");
+        if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
+            self.doubt(Some(Limit::Destructive), start + circumstance);
         }
     }
 
@@ -251,7 +255,15 @@ impl Search<'_> {
     }
 
     /// Records the differences that a fault has caused in a run that passes, each with its first perturbation.
-    pub(super) fn note_hints(&self, run: &Recording, perturbation: &Perturbation) {
+    pub(super) fn note_differences(&self, run: &Recording, perturbation: &Perturbation) {
+        // A fault at rest has a checkpoint of its own.
+        if let (Fault::Upgrade {}, Some([before, after, ..])) =
+            (&perturbation.fault, run.checkpoints.get(perturbation.step..))
+        {
+            for loss in destruction::of_upgrade(before, after) {
+                self.note_loss(&loss, &format!("if {perturbation}"));
+            }
+        }
         let mut hinted = self.hinted.lock();
         for difference in &run.hints {
             if !hinted.iter().any(|known| known.is_same_harm(difference)) {

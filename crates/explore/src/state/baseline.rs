@@ -312,7 +312,9 @@ impl Baseline {
         has_changed: impl Fn(&Id) -> bool,
     ) -> BTreeSet<Symptom> {
         let [before, after] = [before, after].map(|state| View::new(state, &self.names));
-        self.generated().replaced(&before, &after, |id| before.objects.get(id).is_some_and(|it| has_changed(&it.id)))
+        self.generated().replaced(&before, &after, |id| {
+            [&before, &after].iter().filter_map(|view| view.objects.get(id)).any(|it| has_changed(&it.id))
+        })
     }
 
     fn after(&self, steps: &Range<usize>) -> Vec<&View> {

@@ -5,7 +5,7 @@ use super::exact::{MIN_QUOTE, Material, quotes};
 use super::loss::is_secret_value;
 use super::object::mask;
 use super::outline::{Outline, PLACEHOLDER, Slot};
-use super::variation::Variation;
+use super::variation::{Part, Variation};
 use super::view::{View, shown};
 use super::{Id, Object, Symptom, differing, is_bookkeeping, is_within, text};
 use serde_json::Value;
@@ -124,37 +124,41 @@ impl Generated<'_> {
         changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
     }
 
-    /// Finds the fields whose generated value was replaced between two views, and is now nowhere. The values in the
-    /// objects that the user `has_changed` are the user's to replace, and certificates can be issued again.
+    /// Finds the fields whose generated value has given way to another between two views. The values in the objects that
+    /// the user `has_changed` are the user's to replace.
     pub fn replaced(&self, before: &View, after: &View, has_changed: impl Fn(&Id) -> bool) -> BTreeSet<Symptom> {
-        let has = |view: &View, value: &str, is_selected: &dyn Fn(&Id) -> bool| {
-            let texts =
-                view.values().filter(|(id, ..)| is_selected(id)).filter_map(|(id, path, _)| view.exact_text(id, path));
-            texts.into_iter().any(|text| quotes(text.as_bytes(), value.as_bytes()) == Some(true))
-        };
+        let has_new_secret = after.secret_values().any(|(id, path, _)| {
+            before.get(id, path).is_none() && !self.is_for_tls(id, path, after) && !has_changed(id)
+        });
+        let dropped = dropped_secrets(before, after);
         let mut symptoms = BTreeSet::new();
-        for step in 0..self.runs[0].len() {
-            for part in Variation(&self.views(step)).parts() {
-                let Some(old) = part.content(before).filter(|old| part.slot().admits(old)) else { continue };
-                let is_in_name = before.objects.values().any(|object| object.id.name.contains(&old));
-                let is_data =
-                    !part.is_mark() && !part.is_digest() && !is_in_name && !self.is_for_tls(part.id, part.path, before);
-                let is_replaced =
-                    after.exact(part.id, part.path).is_some_and(|new| Some(new) != before.exact(part.id, part.path));
-                // A placeholder occurs in several runs.
-                let is_unique =
-                    || self.runs.iter().filter(|run| run.iter().any(|it| has(it, &old, &|_| true))).count() < 2;
-                if is_data
-                    && is_replaced
-                    && !has(after, &old, &|_| true)
-                    && !has(before, &old, &has_changed)
-                    && is_unique()
-                {
-                    symptoms.insert(Symptom::Regenerated { object: part.id.clone(), field: shown(part.path) });
-                }
+        let steps = Vec::from_iter((0..self.runs[0].len()).map(|step| self.views(step)));
+        for part in steps.iter().flat_map(|views| Variation(views).parts()) {
+            let Some(old) = part.content(before).filter(|old| self.is_data(&part, old, before)) else { continue };
+            let is_secret = is_secret_value(part.id, part.path);
+            let has_successor = match after.exact(part.id, part.path).filter(|_| !dropped.contains(part.id)) {
+                Some(new) => Some(new) != before.exact(part.id, part.path),
+                None => is_secret && has_new_secret,
+            };
+            // A copy that nothing reads any more does not preserve the value.
+            let is_in_use = |id: &Id| {
+                !dropped.contains(id) && if is_secret { id.builtin_kind() == "Secret" } else { id.group != "batch" }
+            };
+            if has_successor && !after.quotes(&old, is_in_use) && !before.quotes(&old, &has_changed) {
+                symptoms.insert(Symptom::Regenerated { object: part.id.clone(), field: shown(part.path) });
             }
         }
         symptoms
+    }
+
+    /// Returns whether the content of a part in a view was generated, and cannot be derived or issued again.
+    fn is_data(&self, part: &Part<'_>, content: &str, view: &View) -> bool {
+        let is_in_name = view.objects.values().any(|object| object.id.name.contains(content));
+        // A placeholder occurs in several runs.
+        let occurrences = self.runs.iter().filter(|run| run.iter().any(|view| view.quotes(content, |_| true)));
+        part.slot().admits(content)
+            && !(part.is_mark() || part.is_digest() || is_in_name || self.is_for_tls(part.id, part.path, view))
+            && occurrences.count() < 2
     }
 
     /// Returns whether a value is a certificate or a key beside one, or quotes such a value.
@@ -233,6 +237,16 @@ impl Generated<'_> {
                 && start.secret_values().any(|(id, path, _)| issued(id, path) == Some(Material::Certificate))
         })
     }
+}
+
+/// Returns the Secrets that a workload has stopped referring to.
+fn dropped_secrets<'a>(before: &'a View, after: &View) -> BTreeSet<&'a Id> {
+    let is_used = |secret: &Id, view: &View| {
+        let mut fields = view.values().filter(|(id, ..)| id.is_workload() && id.namespace == secret.namespace);
+        fields.any(|(_, path, name)| path.contains(".secret") && *name == *secret.name)
+    };
+    let secrets = before.counts.keys().filter(|id| id.builtin_kind() == "Secret");
+    secrets.filter(|secret| is_used(secret, before) && !is_used(secret, after)).collect()
 }
 
 /// Returns whether a value may be the checksum of a Secret or a ConfigMap that has changed, which is checked instead.
@@ -429,6 +443,37 @@ mod tests {
                 let baseline = Baseline::new(&[&state(value, 1), &state(value, 2)], None);
                 assert_eq!(baseline.differences(&state(other, 3)[0]).len(), expected, "{source} {copy} {other}");
             }
+        }
+    }
+
+    #[test]
+    fn a_password_is_replaced_unless_a_secret_that_is_in_use_keeps_it() {
+        // Each word is `NAME=PASSWORD` for a Secret, `job=PASSWORD`, or `uses=NAME` for a Deployment.
+        let state = |words: &str, seed: u8| {
+            let objects = words.split(' ').filter_map(|word| word.split_once('=')).map(|(name, value)| {
+                let value = value.replace('#', &format!("password{seed}"));
+                let mut object = match name {
+                    "job" => json!({"apiVersion": "batch/v1", "kind": "Job", "spec": {"args": value}}),
+                    "uses" => json!({"kind": "Deployment", "spec": {"secretName": value}}),
+                    _ => json!({"kind": "Secret", "data": {"key": BASE64_STANDARD.encode(value)}}),
+                };
+                object["metadata"] = json!({"name": name});
+                Arc::new(Rules::default().reduce(object).unwrap())
+            });
+            [Checkpoint { objects: objects.collect(), ..Checkpoint::default() }]
+        };
+        for (old, new, expected) in [
+            ("a=#1", "a=#2", 1),
+            ("a=#1", "a=#1,tls", 0),
+            ("a=#1", "", 0),
+            ("a=#1", "b=#2", 1),
+            ("a=#1", "b=#1", 0),
+            ("a=#1 uses=a", "a=#1 b=#2 uses=a", 0),
+            ("a=#1 uses=a", "a=#1 b=#2 uses=b", 1),
+            ("a=#1 job=#1", "a=#2 job=#1", 1),
+        ] {
+            let baseline = Baseline::new(&[&state(old, 1), &state(old, 2)], None);
+            assert_eq!(baseline.replaced(&state(old, 3)[0], &state(new, 3)[0], |_| false).len(), expected, "{new}");
         }
     }
 

@@ -1,5 +1,6 @@
 //! The form of a checkpoint in which different runs can be compared.
 
+use super::exact::quotes;
 use super::loss::is_secret_value;
 use super::names::Names;
 use super::relation::hex;
@@ -102,6 +103,13 @@ impl View {
     pub fn exact_text(&self, id: &Id, path: &str) -> Option<Cow<'_, str>> {
         let bytes = self.exact(id, path)?;
         Some(str::from_utf8(bytes).map_or_else(|_| hex(bytes).into(), Cow::from))
+    }
+
+    /// Returns whether one of the selected objects contains a value.
+    pub fn quotes(&self, value: &str, is_selected: impl Fn(&Id) -> bool) -> bool {
+        let mut texts =
+            self.values().filter(|(id, ..)| is_selected(id)).filter_map(|(id, path, _)| self.exact_text(id, path));
+        texts.any(|text| quotes(text.as_bytes(), value.as_bytes()) == Some(true))
     }
 
     /// Returns whether no client has written an object between two views, although a symbol in it may have changed.
