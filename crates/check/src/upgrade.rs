@@ -69,22 +69,27 @@ pub(crate) fn is_default_class(object: &Value) -> bool {
     object.annotation("storageclass.kubernetes.io/is-default-class") == Some("true")
 }
 
-/// Names the changed fields in an error about an immutable map or list, in place of the server's dump of its value.
+/// Removes the server's dump of a whole map or list from an error about an update, and names the changed fields instead. A
+/// dump has every value in it, including the passwords that the update does not touch.
 pub(crate) fn name_changes(error: &mut Diagnostic, old: &Value, new: &Value) {
-    let steps = path::parse(&error.field, false);
-    let Some((before, after)) = origin::follow(old, &steps).zip(origin::follow(new, &steps)) else { return };
-    let changed: Vec<String> = diff::differences(&error.field, before, after).into_iter().map(|it| it.field).collect();
-    if error.severity != Severity::Error || steps.is_empty() || changed.iter().all(|field| *field == error.field) {
-        return;
-    }
-    let rule = match error.message.lines().next().unwrap_or_default() {
-        line if line.ends_with(": field is immutable") => format!("{}: field is immutable", error.field),
-        line if line.starts_with(&format!("{}: Forbidden: ", error.field)) => line.to_owned(),
+    let line = error.message.lines().next().unwrap_or_default();
+    let value = line.split_once("Invalid value: ").map_or("", |(_, value)| value);
+    let is_dump = !value.starts_with('"') && value.split(": ").next().is_some_and(|start| start.contains(['{', '[']));
+    let rule = match value.rsplit_once("}: ").or(value.rsplit_once("]: ")) {
+        _ if error.severity != Severity::Error => return,
+        Some((_, rule)) if is_dump => format!("{}: {rule}", error.field),
+        _ if line.starts_with(&format!("{}: Forbidden: ", error.field)) => line.to_owned(),
         _ => return,
     };
+    let steps = path::parse(&error.field, false);
+    let versions = origin::follow(old, &steps).zip(origin::follow(new, &steps)).filter(|_| !steps.is_empty());
+    let differences = versions.into_iter().flat_map(|(before, after)| diff::differences(&error.field, before, after));
+    let changed = Vec::from_iter(differences.map(|it| it.field).filter(|field| *field != error.field));
     let more = if changed.len() > NAMED_CHANGES { " and others" } else { "" };
-    error.message =
-        format!("{rule}; the change is to {}{more}", changed[..changed.len().min(NAMED_CHANGES)].join(", "));
+    error.message = match changed[..changed.len().min(NAMED_CHANGES)].join(", ") {
+        fields if fields.is_empty() => rule,
+        fields => format!("{rule}; the change is to {fields}{more}"),
+    };
 }
 
 /// Returns the merge patch that sets all of `new` and removes what only `old` specified. As with `kubectl apply`, fields

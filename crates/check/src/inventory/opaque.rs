@@ -10,6 +10,8 @@ pub(crate) enum Opaque {
     Ignored,
     Release,
     Build,
+    /// A chart was rendered with its defaults, but is probably installed with other values.
+    Defaults,
     Omission,
     OtherTool,
     Source,
@@ -49,6 +51,9 @@ impl Opaque {
                 "a Helm release that could not be rendered (`stanchion charts pull --base` fetches missing charts)"
             }
             Opaque::Build => "files that could not be built",
+            Opaque::Defaults => {
+                "a chart whose deployed values are unknown (list it under `charts` in the configuration file)"
+            }
             Opaque::Omission => "a build that lacks a remote base or the files of Flux's bootstrap",
             Opaque::OtherTool => "the input of a plugin or another tool",
             Opaque::Source | Opaque::Repository => "a source that could not be followed",

@@ -224,7 +224,9 @@ impl<'a> Search<'a> {
             charts.into_iter().partition(|chart| helm::has_dependencies(chart));
         for charts in [dependents, others] {
             let covered = self.deployments.covered();
-            for chart in charts.iter().filter(|chart| has_values || !covered.contains(&chart.join("Chart.yaml"))) {
+            let charts =
+                Vec::from_iter(charts.iter().filter(|it| has_values || !covered.contains(&it.join("Chart.yaml"))));
+            for &chart in &charts {
                 let configures = |build: &Build| build.configured_charts.contains(chart);
                 let is_configured =
                     configures(&self.rest) || self.deployments.nodes.iter().any(|node| configures(&node.build));
@@ -234,6 +236,23 @@ impl<'a> Search<'a> {
                 self.start(candidate);
             }
             self.deployments.settle_releases();
+            if self.context.sources.reviews && !has_values {
+                charts.into_iter().for_each(|chart| self.doubt_defaults(chart));
+            }
+        }
+    }
+
+    /// Makes the edits of a chart unknown if its defaults hide a claim, or if a file that nothing reads looks like its values.
+    fn doubt_defaults(&mut self, chart: &Path) {
+        let roots = self.roots.iter().filter(|root| root.file == chart.join("Chart.yaml"));
+        let manifests = roots.flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
+        let hides_claims = standalone::hides_claims(chart, manifests.map(|manifest| &manifest.value));
+        let covered = self.deployments.covered();
+        let unread = self.files.iter().filter(|file| file.content.is_err() && !covered.contains(&file.path));
+        let values = standalone::possible_values(chart, unread.map(|file| file.path.as_path()));
+        if hides_claims || !values.is_empty() {
+            let inputs = [chart.to_owned()].into_iter().chain(values).map(|path| self.context.names.of(&path).into());
+            self.rest.opaque(Opaque::Defaults, inputs.collect());
         }
     }
 

@@ -6,7 +6,7 @@ use super::{Build, Chart, Context, paths};
 use crate::coverage::Gap;
 use crate::field;
 use crate::finding::{Finding, Severity};
-use crate::input::files;
+use crate::input::{files, type_of};
 use crate::inventory::Opaque;
 use std::path::{Path, PathBuf};
 
@@ -57,6 +57,29 @@ pub(super) fn is_incomplete(chart: &Path) -> bool {
     let reads_blank = leaves.iter().any(|(path, value)| is_blank(value) && is_read(path));
     (lacks_defaults(chart) || reads_blank || !environments(chart).is_empty())
         && templates.iter().any(|text| text.contains(".Values"))
+}
+
+/// Returns whether the templates of a chart declare a claim, although none of its rendered objects does.
+pub(super) fn hides_claims<'a>(chart: &Path, mut objects: impl Iterator<Item = &'a object::Value>) -> bool {
+    let declares = |text: String| text.contains("kind: PersistentVolumeClaim") || text.contains("volumeClaimTemplates");
+    templates(chart).any(declares)
+        && !objects
+            .any(|it| type_of(it).2 == "PersistentVolumeClaim" || it.at(&["spec", "volumeClaimTemplates"]).is_some())
+}
+
+/// Returns the files outside any chart in which most keys are values of this one.
+pub(super) fn possible_values<'a>(chart: &Path, files: impl Iterator<Item = &'a Path>) -> Vec<PathBuf> {
+    let defaults = helm::read(&chart.join("values.yaml"));
+    let read = Vec::from_iter(templates(chart).flat_map(|text| Vec::from_iter(value_paths(&text))));
+    let is_value =
+        |key: &str| defaults.get(key).is_some() || read.iter().any(|path| path.starts_with(&format!(".{key}.")));
+    let fits = |file: &&Path| {
+        let (known, others): (Vec<_>, Vec<_>) =
+            entries(&helm::read(file), &[]).map(|(key, _)| is_value(key)).partition(|it| *it);
+        !known.is_empty() && known.len() >= others.len()
+    };
+    let outside = files.filter(|file| !file.ancestors().any(|directory| directory.join("Chart.yaml").is_file()));
+    outside.filter(fits).map(Path::to_owned).collect()
 }
 
 /// Returns whether the `values.yaml` of a chart is missing or empty.

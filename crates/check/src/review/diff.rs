@@ -73,7 +73,9 @@ fn children<'a>(path: &str, sides: Sides<'a>) -> Vec<(String, Sides<'a>)> {
         return keys.into_iter().map(|key| (field::child(path, key), maps.map(|map| map?.get(key)))).collect();
     }
     let lists = sides.map(|side| side.and_then(Value::as_array).unwrap_or_default());
-    let names = lists.map(|list| list.iter().filter_map(|item| item.str_at(&["name"])).collect::<Vec<_>>());
+    // A name with an assignment has a value, which a path would reveal.
+    let name_of = |item: &'a Value| item.str_at(&["name"]).filter(|name| !name.contains('='));
+    let names = lists.map(|list| list.iter().filter_map(name_of).collect::<Vec<_>>());
     let is_keyed = (0..2).all(|side| names[side].iter().collect::<HashSet<_>>().len() == lists[side].len());
     let common = |side: usize| names[side].iter().filter(|name| names[1 - side].contains(name)).collect::<Vec<_>>();
     if is_keyed && common(0) == common(1) {

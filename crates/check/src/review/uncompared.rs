@@ -476,6 +476,7 @@ pub(super) fn may_read(kind: Opaque, is_manifest: bool) -> bool {
         | Opaque::Repository
         | Opaque::Release
         | Opaque::Build
+        | Opaque::Defaults
         | Opaque::Omission
         | Opaque::Transformer
         | Opaque::Upgrade

@@ -323,3 +323,18 @@ fn only_the_values_of_known_fields_are_shown() {
         expect(&review(&[("a.yaml", &old)], &[("a.yaml", &new)]), "barracuda", is_shown);
     }
 }
+
+#[test]
+fn a_rejected_update_does_not_dump_the_values_around_its_field() {
+    let old = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, spec: {capacity: {storage: 1Gi},
+        accessModes: [ReadWriteOnce], csi: {driver: a.example, volumeHandle: one, volumeAttributes: {p: swordfish}}}}";
+    let report = review(&[("a.yaml", old)], &[("a.yaml", &old.replace("one", "two"))]);
+    expect(&report, "is immutable after creation", true);
+    expect(&report, "swordfish", false);
+}
+
+#[test]
+fn an_assignment_in_the_name_of_an_item_is_not_part_of_a_path() {
+    let new = JOB.replace("name: a,", "name: a, env: [{name: A=swordfish}],");
+    expect(&review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", JOB)], &[("apps/a.yaml", &new)]), "[name=A=", false);
+}

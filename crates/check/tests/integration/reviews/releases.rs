@@ -193,3 +193,21 @@ fn data_that_depends_on_the_version_of_the_cluster_is_unknown() {
         expect(&report, "depend on the cluster's version", is_unknown);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn the_defaults_of_a_chart_prove_nothing_about_other_values() {
+    let optional = format!("{{{{ if .Values.persist }}}}\n{CLAIM}{{{{ end }}}}");
+    let renamed = optional.replace("name: data", "name: orders");
+    for (default, other, edit, is_unknown) in [
+        ("persist: false", "unrelated: 1", (TEMPLATE, &*renamed), true),
+        ("persist: true", "persist: true", ("envs/prod.yaml", "persist: false"), true),
+        ("persist: true", "unrelated: 1", ("envs/prod.yaml", "unrelated: 2"), false),
+        ("persist: true", "unrelated: 1", ("chart/templates/b.yaml", CONFIG_MAP), false),
+    ] {
+        let files = [CHART, (TEMPLATE, &optional), ("chart/values.yaml", default), ("envs/prod.yaml", other)];
+        let report = review(&files, &[edit]);
+        let found = severities(&report, "deployed values are unknown");
+        assert_eq!(found.first().map(ToString::to_string), is_unknown.then(|| "warning".to_owned()), "{report}");
+    }
+}
