@@ -15,10 +15,12 @@ from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  
 from settings import CONFIG_MAPS, DEPLOYMENTS, PODS, find  # type: ignore[import-not-found]
 
 SERVICES = "/api/v1/namespaces/default/services"
+JOBS = "/apis/batch/v1/namespaces/default/jobs"
 STARTED = time.monotonic()
 
 first_seen: dict[str, float] = {}
 addresses: dict[str, str] = {}
+migrated: set[str] = set()
 
 
 def ensure(collection: str, metadata: Json, render: Callable[[Json], Json]) -> Json:
@@ -78,10 +80,17 @@ def reconcile(database: Json) -> None:
     hashed = candidate if "hashes-candidate" in BUGS else password
     ensure(CONFIG_MAPS, {"name": name} if "no-owner" in BUGS else metadata, lambda old: render_config(old, database, service, hashed))
     claim = f"{name}-{replicas}" if "moves-claim" in BUGS else name
-    ensure(CLAIMS, metadata | {"name": claim}, lambda old: {} if old else {"spec": CLAIM_SPEC})
+    ensure(CLAIMS, ({} if "retains" in BUGS else metadata) | {"name": claim}, lambda old: {} if old else {"spec": CLAIM_SPEC})
     pod = {"containers": [{"name": "db", "image": "db"}], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]}
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
     ensure(DEPLOYMENTS, metadata, lambda _: {"spec": spec})
+    if "clears-on-edit" in BUGS and replicas > 1:
+        send("DELETE", f"{SECRETS}/users", tolerated=404)
+    if "migrates-once" in BUGS and uid not in migrated:
+        job = {"restartPolicy": "Never", "containers": [{"name": "db", "image": f"migrate:{replicas}"}]}
+        send("POST", JOBS, {"metadata": metadata, "spec": {"template": {"spec": job}}})
+        send("DELETE", f"{JOBS}/{name}?propagationPolicy=Background")
+        migrated.add(uid)
     if "labels" in BUGS and ("labels-once" not in BUGS or uid in addresses):
         for member in json.load(send("GET", PODS))["items"]:
             member["metadata"]["labels"]["role"] = "primary"
@@ -92,6 +101,10 @@ def reconcile(database: Json) -> None:
 
 
 def main() -> None:
+    if "clears-at-start" in BUGS:
+        send("DELETE", f"{SECRETS}/users", tolerated=404)
+    if "resets-at-start" in BUGS:
+        send("PUT", f"{SECRETS}/users", {"metadata": {"name": "users"}, "stringData": {"a": "default"}})
     while True:
         try:
             for database in json.load(send("GET", DATABASES))["items"]:

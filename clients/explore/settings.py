@@ -118,6 +118,8 @@ def reconcile(database: Json) -> None:
         print('ERROR Reconciler error: no matches for kind "Backup" in version "example.org/v1"')
     if "rejected" in BUGS or ("rejected-edit" in BUGS and data.get("replicas") != "1"):
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
+    if "mode" in data:
+        send("POST", PODS, {"metadata": {"name": name}, "spec": {"restartPolicy": data["mode"]}}, tolerated=422)
     if "execs" in BUGS:
         ask_pod(database)
     if "ignores-conflict" in BUGS:

@@ -271,6 +271,13 @@ def test_rejected_work_after_a_generated_edit_is_no_result(work: Path) -> None:
     assert {doubt["limit"] for doubt in report["doubts"]} == {"rejected", "incomplete"}, report
 
 
+def test_a_made_up_word_that_a_child_rejects_is_only_inconclusive(work: Path) -> None:
+    crd = with_switches(work)
+    (work / "crd.yaml").write_text((work / "crd.yaml").read_text().replace("{replicas: ", "{mode: {type: string}, replicas: "))
+    report = json.loads(explore(work, 0, crd, "--operator=./settings.py", "--edits=2", "small.yaml", "-ojson").stdout)
+    assert report["fields"] == {"Database:spec.mode": "inconclusive", "Database:spec.replicas": "applied"}, report
+
+
 def test_a_generated_edit_finds_a_setting_that_cannot_be_removed(work: Path) -> None:
     arguments = ["--operator=./settings.py once keeps-settings", "--edits=5", "small.yaml", "-ojson"]
     report = json.loads(explore(work, 1, *arguments).stdout)
@@ -590,6 +597,24 @@ def test_an_edit_that_may_lose_data_is_no_result_unless_it_is_accepted(work: Pat
     expect(derive(work, 2, "moves-claim", None, steps=steps), "the empty PersistentVolumeClaim default/db-2 takes the place of db-1")
     derive(work, 0, "rotates", None, "--accept=destructive", steps=steps)
     derive(work, 0, "", None, steps=steps)
+
+
+def test_the_operator_must_not_delete_the_secret_of_a_user(work: Path) -> None:
+    (work / "users.yaml").write_text("{apiVersion: v1, kind: Secret, metadata: {name: users}, stringData: {a: swordfish}}")
+    setup = ["--setup=crd.yaml", f"--setup={work}/users.yaml"]
+    expect(derive(work, 2, "clears-at-start", None, *setup), "Secret default/users is deleted when the operator starts")
+    expect(derive(work, 2, "resets-at-start", None, *setup), "gets a new value for data.a when the operator starts")
+    expect(derive(work, 2, "clears-on-edit", None, *setup, steps="small.yaml large.yaml"), "Secret default/users is deleted after")
+
+
+def test_a_retained_claim_needs_its_password(work: Path) -> None:
+    steps = "small.yaml delete:small.yaml small.yaml"
+    expect(derive(work, 2, "retains", None, steps=steps), "Secret default/db gets a new value for data.settings")
+    derive(work, 0, "", None, steps=steps)
+
+
+def test_a_job_is_compared_after_its_deletion(work: Path) -> None:
+    expect(derive(work, 2, "migrates-once", None, steps="small.yaml large.yaml"), "may have omitted work", "migrate:2")
 
 
 def test_a_field_that_varies_without_being_generated_is_no_result(work: Path) -> None:

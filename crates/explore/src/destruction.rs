@@ -8,24 +8,46 @@ use crate::scenario::{Action, Step};
 use crate::state::{Baseline, Checkpoint, Id, Symptom, is_within};
 use crate::workloads::{directories, users_of};
 
-/// Describes the losses in the last of some steps. `baseline` shows which values are generated.
+/// Describes the losses in the last of some steps, or at the operator's start. `baseline` shows which values are generated.
 pub(crate) fn unrequested(actions: &[Action], run: &Recording, baseline: &Baseline) -> Vec<String> {
     let step = actions.len();
-    let (Some((action, earlier)), Some(losses)) = (actions.split_last(), losses_in(run, step)) else {
-        return Vec::new();
-    };
-    let [before, after] = [&run.checkpoints[step - 1], &run.checkpoints[step]];
-    let is_changed_by_user = |id: &Id| run.activities[step].user_writes.iter().any(|write| write.id == *id);
+    let Some(losses) = losses_in(run, step) else { return Vec::new() };
+    let states = Vec::from_iter([&run.setup].into_iter().chain(&run.checkpoints[..=step]));
+    let [earlier @ .., before, after] = &states[..] else { return Vec::new() };
+    // The first activity also has the writes of the setup.
+    let is_changed_by_user = |id: &Id| step > 0 && run.activities[step].user_writes.iter().any(|write| write.id == *id);
     let mut symptoms = baseline.replaced(before, after, is_changed_by_user);
-    // After any other step, a new cluster shows which objects have to remain.
-    if matches!(action.step, Step::Apply(_)) && !earlier.iter().any(|it| it.overlaps(action)) {
-        symptoms.extend(losses.destroyed().map(|object| Symptom::Deleted { object: object.stable_id() }));
+    // A volume still needs the password that an earlier step has deleted.
+    for secret in after.created.iter().filter(|new| new.id.builtin_kind() == "Secret") {
+        let has_secret = |state: &&&Checkpoint| state.objects.iter().any(|old| old.id == secret.id);
+        let last = earlier.iter().chain([before]).rfind(has_secret).filter(|state| shares_claim(state, after));
+        let replaced = last.into_iter().flat_map(|state| baseline.replaced(state, after, is_changed_by_user));
+        symptoms.extend(replaced.filter(|symptom| symptom.object().is_some_and(|id| id.stands_for(&secret.id))));
     }
-    let is_users = |id: &Id| !run.activities[..step].iter().flat_map(|it| &it.writes).any(|write| write.id == *id);
-    for (secret, path) in losses.overwritten().into_iter().filter(|(id, _)| is_users(id) && !is_changed_by_user(id)) {
-        symptoms.insert(Symptom::Regenerated { object: secret.clone(), field: path[1..].to_owned() });
+    let is_from_user = |id: &Id| {
+        let mut writes = run.activities[..step].iter().flat_map(|activity| &activity.user_writes);
+        run.setup.objects.iter().any(|object| object.id == *id) || writes.any(|write| write.id == *id)
+    };
+    // After an edit or a deletion, a new cluster shows which of the operator's own objects have to remain.
+    let only_adds = actions.split_last().is_none_or(|(last, earlier)| {
+        matches!(last.step, Step::Apply(_)) && !earlier.iter().any(|action| action.overlaps(last))
+    });
+    let destroyed = losses.destroyed().filter(|object| only_adds || is_from_user(&object.id));
+    symptoms.extend(destroyed.map(|object| Symptom::Deleted { object: object.stable_id() }));
+    for (secret, path) in losses.overwritten() {
+        let is_shared = run.activities[..step].iter().flat_map(|it| &it.writes).any(|write| write.id == *secret);
+        // An operator may issue its own certificate in the place of a provided one.
+        let is_for_tls = before.objects.iter().any(|old| old.id == *secret && old.exact.is_for_tls(path) && step == 0);
+        if is_from_user(secret) && !is_shared && !is_changed_by_user(secret) && !is_for_tls {
+            symptoms.insert(Symptom::Regenerated { object: secret.clone(), field: path[1..].to_owned() });
+        }
     }
     symptoms.iter().map(Symptom::to_string).chain(displaced(before, after)).collect()
+}
+
+fn shares_claim(earlier: &Checkpoint, later: &Checkpoint) -> bool {
+    let mut claims = earlier.objects.iter().filter(|object| object.id.builtin_kind() == "PersistentVolumeClaim");
+    claims.any(|claim| later.objects.iter().any(|other| other.uid == claim.uid))
 }
 
 /// Describes the data that the Pods no longer find after an upgrade. Unlike an edit, that cannot ask to unmount a claim.

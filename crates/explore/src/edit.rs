@@ -1,6 +1,7 @@
 //! A change of one field of a manifest.
 
 use crate::error::Cause;
+use crate::state::flatten;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt;
@@ -19,6 +20,14 @@ pub(crate) struct Edit {
 }
 
 impl Edit {
+    /// Returns whether it sets a string about which the schema says nothing, to a word that may be invalid there.
+    pub fn is_guess(&self, word: &str) -> bool {
+        let key = self.field.last().map_or("", String::as_str);
+        let mut fields = self.value.iter().flat_map(|value| flatten(value, |_| false));
+        // Any word is valid in an entry of its own, such as a label.
+        fields.any(|(path, value)| value == word && !format!("{key}{path}").ends_with(word))
+    }
+
     /// Returns the edited object.
     pub fn apply(&self, manifest: &object::Value) -> Result<object::Value, Cause> {
         let mut root = to_json(manifest);

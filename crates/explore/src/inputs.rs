@@ -3,7 +3,7 @@
 use crate::edit::to_json;
 use crate::evidence::is_setback;
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, Rules, Symptom, differing, is_within, mentions_volume};
+use crate::state::{Checkpoint, Id, Object, Readiness, Rules, Symptom, differing, is_within, mentions_volume};
 use kinds::quantity::Quantity;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -266,22 +266,23 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
 }
 
 /// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job that has not
-/// run for the new manifests, Pods of an earlier template, or a status that has never changed.
+/// run for the new manifests, Pods of an earlier template, a phase that has not returned to readiness, or a status that has never
+/// changed.
 pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
     // A Job that no new cluster runs, such as an upgrade, may stand in for one that only a new cluster does.
     let mut extras = all.iter().filter_map(Symptom::surplus).filter(|(id, _)| id.builtin_kind() == "Job");
     let runs_job = extras.any(|(job, _)| after.created.iter().any(|new| job.stands_for(&new.id)));
     match (object.builtin_kind(), difference) {
-        ("Job", Symptom::Count { actual, expected, .. }) => {
-            let has_run = states.iter().flat_map(|state| &state.created).any(|job| object.stands_for(&job.id));
-            actual < expected && !has_run && !runs_job
-        }
+        ("Job", Symptom::Count { actual, expected, .. }) => actual < expected && !runs_job,
         ("Job", Symptom::Field { field, .. } | Symptom::Mismatch { field, .. }) => {
             is_within(field, "spec") && !runs_job
         }
-        ("", Symptom::Field { field, expected: Some(_), .. }) if is_within(field, "status") => {
+        ("", Symptom::Field { field, expected: Some(expected), .. }) if is_within(field, "status") => {
             let path = format!(".{field}");
+            if Readiness::PHASES.contains(&path.as_str()) && Readiness::of(expected) == Readiness::Ready {
+                return true;
+            }
             let versions = states.iter().flat_map(|state| &state.objects).filter(|it| object.stands_for(&it.id));
             let values = BTreeSet::from_iter(versions.map(|it| it.fields.get(&path).map(ToString::to_string)));
             // A list may be a log, and the size of a volume cannot always change.

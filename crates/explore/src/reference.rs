@@ -4,7 +4,7 @@ use crate::evidence::halted;
 use crate::perturbation::{Fault, Perturbation};
 use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Id, Losses, Object, Symptom, text};
+use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Symptom, is_within, text};
 use crate::{Error, inputs};
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
@@ -190,7 +190,8 @@ pub(crate) fn turnover(run: &Recording, step: usize) -> BTreeSet<(Id, bool)> {
 
 /// Returns the losses of data in one step of a run.
 pub(crate) fn losses_in(run: &Recording, step: usize) -> Option<Losses<'_>> {
-    let [.., before, after] = run.checkpoints.get(..=step)? else { return None };
+    let after = run.checkpoints.get(step)?;
+    let before = step.checked_sub(1).map_or(&run.setup, |previous| &run.checkpoints[previous]);
     let writes = &run.activities[step].user_writes;
     let is_deleted = |id: &Id| writes.iter().any(|write| write.id == *id && write.verb.starts_with("delete"));
     Some(Losses::new(before, after, is_deleted))
@@ -198,7 +199,7 @@ pub(crate) fn losses_in(run: &Recording, step: usize) -> Option<Losses<'_>> {
 
 /// Returns the data that the operator has deleted and created again within a step of an undisturbed run.
 pub(crate) fn recreated_data(run: &Recording) -> Vec<Symptom> {
-    (0..run.checkpoints.len()).filter_map(|step| losses_in(run, step)).flat_map(|losses| losses.recreated()).collect()
+    (1..run.checkpoints.len()).filter_map(|step| losses_in(run, step)).flat_map(|losses| losses.recreated()).collect()
 }
 
 /// Returns the Secrets after a step that the operator has created, and that the user has not written.
@@ -209,6 +210,20 @@ pub(crate) fn rendered_secrets(run: &Recording, step: usize) -> Vec<Arc<Object>>
             && run.activities.iter().flat_map(|activity| &activity.user_writes).all(|write| write.id != object.id)
     };
     run.checkpoints.get(step).into_iter().flat_map(|state| &state.objects).filter(is_rendered).cloned().collect()
+}
+
+/// Returns the state after a step, with the last version of each deleted Job that `is_wanted`. Its work remains.
+pub(crate) fn with_past_jobs(run: &Recording, step: usize, is_wanted: impl Fn(&Object) -> bool) -> Checkpoint {
+    let mut state = run.checkpoints[step].clone();
+    let deleted = run.checkpoints[..=step].iter().flat_map(|state| &state.deleted).rev();
+    for job in deleted.filter(|object| object.id.builtin_kind() == "Job" && is_wanted(object)) {
+        if state.objects.iter().all(|other| other.stable_id() != job.stable_id()) {
+            let mut job = Object::clone(job);
+            job.fields.retain(|path, _| is_within(path, ".spec.template.spec"));
+            state.objects.push(job.into());
+        }
+    }
+    state
 }
 
 /// Returns the deletions that have not finished at the end of a run.

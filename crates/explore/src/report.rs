@@ -122,12 +122,23 @@ fn mask_record(line: &str, secrets: &Redactor) -> String {
             Value::Object(fields) => pending.extend(fields.iter_mut().map(|(key, field)| (key.as_str(), field))),
             Value::Array(items) => pending.extend(items.iter_mut().map(|item| (key, item))),
             Value::String(text) if matches!(key, "old" | "new" | "message" | "warnings") => {
-                *text = secrets.redact(text)
+                *text = secrets.redact(&without_cut_string(text, secrets))
             }
             _ => {}
         }
     }
     record.to_string()
+}
+
+/// Masks the string in which the trace has cut a value short, because it can end within a password.
+fn without_cut_string(text: &str, secrets: &Redactor) -> String {
+    let Some(mark) = text.rfind("<cut ").filter(|_| secrets.has_read_secret()) else { return text.to_owned() };
+    // Two bytes keep the positions of the quotation marks.
+    let unescaped = text[..mark].replace(r"\\", "  ").replace(r#"\""#, "  ");
+    match unescaped.rfind('"').filter(|_| unescaped.matches('"').count() % 2 == 1) {
+        Some(start) => format!("{}***{}", &text[..=start], &text[mark..]),
+        None => text.to_owned(),
+    }
 }
 
 /// Selects the steps and faults, the request that met the fault, and the requests for the worst-affected object.
@@ -291,6 +302,18 @@ mod tests {
             ("no matches for the selector", None),
         ] {
             assert_eq!(unmatched_apis(log).as_deref(), expected, "{log}");
+        }
+    }
+
+    #[test]
+    fn a_string_that_was_cut_short_is_masked() {
+        let mut secrets = Redactor::default();
+        secrets.note_values(&"swordfish".into());
+        for (text, expected) in [
+            (r#"{"a":"b","c":"x\"y=swordf<cut 1>"#, r#"{"a":"b","c":"***<cut 1>"#),
+            (r#"{"a":"b\\",<cut 1>"#, r#"{"a":"b\\",<cut 1>"#),
+        ] {
+            assert_eq!(without_cut_string(text, &secrets), expected);
         }
     }
 

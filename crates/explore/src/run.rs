@@ -93,6 +93,8 @@ struct Hold {
 pub(crate) struct Recording {
     /// Has the trace and the operator's output.
     pub directory: TempDir,
+    /// The state before the operator starts.
+    pub setup: Checkpoint,
     pub checkpoints: Vec<Checkpoint>,
     pub activities: Vec<Activity>,
     pub history: Vec<Line>,
@@ -188,7 +190,7 @@ impl Runner<'_> {
                 .await
                 .map_err(Error::Rig)?;
             let (user, log) = (User::new(directory.path().join("step.log")), directory.path().join(LOG));
-            let (operator, clock, checkpoints, activities) = Default::default();
+            let (operator, clock, setup, checkpoints, activities) = Default::default();
             let mut run = Run {
                 runner: self,
                 actions,
@@ -200,6 +202,7 @@ impl Runner<'_> {
                 endpoint,
                 log,
                 clock,
+                setup,
                 checkpoints,
                 activities,
                 log_watch: LogWatch::default(),
@@ -227,6 +230,7 @@ impl Runner<'_> {
             let unresolved = state.rejections.unresolved(self.rules.strictness);
             Ok(Recording {
                 directory,
+                setup: run.setup,
                 checkpoints: run.checkpoints,
                 activities: run.activities,
                 history: state.journal.history(),
@@ -280,6 +284,7 @@ struct Run<'a> {
     log: PathBuf,
     log_watch: LogWatch,
     clock: Clock,
+    setup: Checkpoint,
     checkpoints: Vec<Checkpoint>,
     activities: Vec<Activity>,
     /// The object that the fault has deleted.
@@ -299,7 +304,7 @@ impl Run<'_> {
             // A policy of the setup can reject them for good.
             self.wait(|run| !awaits_defaults(run) || run.clock.quiet >= run.patience()).await?;
         }
-        self.cluster.interceptor.state().journal.take_checkpoint();
+        self.setup = self.cluster.interceptor.state().journal.take_checkpoint();
         self.cluster.interceptor.state().journal.monitor.is_active = true;
         let mut step = 0;
         while step <= self.actions.len() {

@@ -32,6 +32,10 @@ impl Rejection {
         self.resource.split_once('/').is_some_and(|(_, subresource)| CONNECTIONS.contains(&subresource))
     }
 
+    pub fn is_invalid(&self) -> bool {
+        self.status == StatusCode::UNPROCESSABLE_ENTITY
+    }
+
     /// Returns whether the request creates an object whose namespace or CRD does not exist.
     pub fn lacks_parent(&self) -> bool {
         self.status == StatusCode::NOT_FOUND && self.verb == Verb::Create.name() && !self.resource.contains('/')

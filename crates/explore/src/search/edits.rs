@@ -3,6 +3,7 @@
 use super::history::{Comparison, Failure, History, SAMPLES};
 use crate::generate::{self, Candidate};
 use crate::reference;
+use crate::rig::Rejection;
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Id, Symptom};
@@ -164,13 +165,24 @@ impl History<'_> {
         let baseline = reference::guide(&self.given.runs.read_recursive(), None).baseline;
         for step in edit_step..completed {
             let shared = run.activities.get(step - 1);
-            self.search.note_rejections(&actions[..step], &run.activities[step].unresolved, shared);
+            let mut unresolved = run.activities[step].unresolved.clone();
             self.search.note_destruction(&actions[..step], run, &baseline);
             // The revert is compared with the states of the references, which costs no further run.
             if step == edit_step && self.is_late() {
+                self.search.note_rejections(&actions[..step], &unresolved, shared);
                 return Ok((Coverage::Untried, 0));
             }
-            match self.compare(&actions[..step], run, SAMPLES)? {
+            let mut comparison = self.compare(&actions[..step], run, SAMPLES)?;
+            // The operator has passed on a made-up word where the server knows only some. That tests nothing.
+            if let Comparison::Impossible(failure) = &mut comparison
+                && case.candidate.edit.as_ref().is_some_and(|edit| edit.is_guess(generate::WORD))
+                && failure.unresolved.iter().any(Rejection::is_invalid)
+            {
+                unresolved.retain(|request| !request.is_invalid());
+                failure.unresolved.retain(|request| !request.is_invalid());
+            }
+            self.search.note_rejections(&actions[..step], &unresolved, shared);
+            match comparison {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
                     Some(symptom) if self.confirm(&actions[..step], run, symptom)? => {
                         return Ok((Coverage::Finding, right_steps));

@@ -7,7 +7,7 @@ use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Checkpoint, Losses, Object, Symptom, is_within};
+use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Symptom, is_within};
 use crate::workloads::{has_unready_pods, kept_templates};
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
@@ -84,7 +84,7 @@ impl<'a> History<'a> {
         for step in 0..=given.declarative_steps() {
             let actions = &given.sequence.actions[..step];
             if !inputs::has_history(actions) {
-                let states = runs.iter().map(|run| run.checkpoints[step].clone()).collect();
+                let states = runs.iter().map(|run| reference::with_past_jobs(run, step, |_| true)).collect();
                 let known = Fresh { states, secrets: runs[0].secrets.clone(), failure: None };
                 fresh.insert(inputs::key(actions), Arc::new(Mutex::new(known)));
             }
@@ -165,9 +165,9 @@ impl<'a> History<'a> {
         let fresh = self.fresh.lock().entry(inputs::key(&steps)).or_default().clone();
         let mut fresh = fresh.lock();
         while fresh.states.len() < samples && fresh.failure.is_none() {
-            let mut sample = self.run(&steps)?;
+            let sample = self.run(&steps)?;
             if sample.symptoms.is_empty() && self.works(&sample) {
-                fresh.states.extend(sample.checkpoints.pop());
+                fresh.states.push(reference::with_past_jobs(&sample, steps.len(), |_| true));
                 fresh.secrets = sample.secrets;
                 if let Some(baseline) = fresh.baseline() {
                     self.search.note_races(&baseline, &format!(" after `{}`", Sequence::describe(&steps)));
@@ -204,7 +204,12 @@ impl<'a> History<'a> {
             return Ok(Comparison::Compared { wrong: lost.wrong, tolerated: lost.tolerated });
         }
         let fresh = self.sample(actions, samples)?;
-        let Some(mut differences) = fresh.differences(state) else {
+        let is_comparable = |job: &Object| {
+            let others = fresh.states.iter().flat_map(|state| &state.objects).chain(&state.created);
+            others.into_iter().any(|other| other.stable_id() == job.stable_id())
+        };
+        let Some(mut differences) = fresh.differences(&reference::with_past_jobs(run, actions.len(), is_comparable))
+        else {
             return Ok(Comparison::Impossible(fresh.failure.unwrap_or_default()));
         };
         let has_surplus = differences.iter().any(|difference| difference.surplus().is_some());
@@ -283,7 +288,10 @@ impl<'a> History<'a> {
             }
         }
         let mut objects = BTreeSet::new();
-        let shown = tolerated.iter().filter(|symptom| objects.insert(symptom.object())).filter(is_new);
+        // A deleted Job is compared too, but it is not left behind.
+        let exists = |(id, _): (&Id, usize)| after.objects.iter().any(|object| id.stands_for(&object.id));
+        let shown = tolerated.iter().filter(|symptom| symptom.surplus().is_none_or(exists));
+        let shown = shown.filter(|symptom| objects.insert(symptom.object())).filter(is_new);
         hints.extend(shown.map(|symptom| format!("after `{steps}`, unlike in a new cluster: {symptom}")));
         let Some(action) = actions.last().filter(|action| matches!(action.step, Step::Apply(_))) else { return };
         for claim in reference::losses_in(run, step).iter().flat_map(Losses::destroyed_claims) {

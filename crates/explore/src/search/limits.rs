@@ -46,10 +46,10 @@ impl Search<'_> {
         let is_strict = self.runner.rules.strictness == Strictness::Strict;
         let baseline = reference::guide(&runs, None).baseline;
         self.note_variation(&baseline);
-        for step in reference.sequence.first_new.max(1)..=reference.sequence.actions.len() {
+        for step in reference.sequence.first_new..=reference.sequence.actions.len() {
             let actions = &reference.sequence.actions[..step];
             runs.iter().for_each(|run| self.note_destruction(actions, run, &baseline));
-            self.note_timing(&actions[step - 1], &runs[0].activities[step]);
+            actions.last().into_iter().for_each(|action| self.note_timing(action, &runs[0].activities[step]));
         }
         // A loss in one reference would excuse the same loss after any fault.
         let losses: Vec<_> = runs.iter().map(reference::recreated_data).collect();
@@ -140,7 +140,8 @@ impl Search<'_> {
         let objects = || runs[0].checkpoints.iter().flat_map(|checkpoint| checkpoint.mentioned());
         for kind in self.runner.scenario.data_kinds.iter().filter(|_| is_given) {
             if !objects().any(|object| object.id.kind.eq_ignore_ascii_case(kind)) {
-                self.warn(format!("--data-kind {kind} matches no object"));
+                let message = format!("--data-kind {kind} matches no object");
+                if is_strict { self.doubt(Some(Limit::MissingWork), message) } else { self.warn(message) }
             }
         }
     }
@@ -182,7 +183,10 @@ impl Search<'_> {
         if !self.checks.oracles.contains(&Oracle::History) {
             return;
         }
-        let circumstance = format!("after `{}` without any fault", Sequence::describe(actions));
+        let circumstance = match actions {
+            [] => "when the operator starts".to_owned(),
+            _ => format!("after `{}` without any fault", Sequence::describe(actions)),
+        };
         destruction::unrequested(actions, run, baseline).iter().for_each(|loss| self.note_loss(loss, &circumstance));
     }
 

@@ -78,6 +78,10 @@ impl Exact {
         (is_pem || is_der).then_some(Material::Accessory)
     }
 
+    pub(crate) fn is_for_tls(&self, path: &str) -> bool {
+        self.material(path).is_some()
+    }
+
     pub(crate) fn is_certificate(&self, path: &str) -> bool {
         self.material(path) == Some(Material::Certificate)
     }
