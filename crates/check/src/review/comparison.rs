@@ -163,7 +163,8 @@ impl<'a> Comparison<'a, '_> {
         let review = self.review;
         let location = |entry: &Entry<'a>| (review.pairing.site(entry.deployer), review.identity(entry));
         let paired = (0..review.new.entries.len()).filter_map(|position| review.previous(position));
-        let surviving: HashSet<_> = paired.map(location).collect();
+        let surviving: HashSet<_> = paired.clone().map(location).collect();
+        let still_applied: HashSet<_> = paired.map(|entry| (location(entry), key(entry.deployer))).collect();
         let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
         let added = Vec::from_iter(added.map(|(_, entry)| entry).filter(|it| !review.pairing.is_dropped(it.deployer)));
         for (_, entry) in review.pairing.removed(review.old) {
@@ -179,6 +180,8 @@ impl<'a> Comparison<'a, '_> {
                 // A file that nothing deployed is now in use.
                 _ if deployer.is_unused() && added.iter().any(is_successor) => continue,
                 Fate::Deleted(Trigger::Selector) => (Action::Delete, DESELECTED.to_owned()),
+                // The deployer had declared it twice.
+                _ if still_applied.contains(&(location(entry), key(deployer))) => continue,
                 Fate::Deleted(_) if survives && deployer.tool != Tool::User => (
                     Action::Recreate,
                     format!("{} deletes it, although another deployer applies it too", deployer.name),

@@ -408,7 +408,8 @@ fn of_files<'a>(
             may_delete: successors.may_delete(&deployer.name) || deployer.extent == Extent::Failed,
         };
         // A build that has succeeded has named all of its files.
-        let built = [Opaque::Upgrade, Opaque::Apis, Opaque::Variables, Opaque::Lookup, Opaque::Excluded];
+        let built =
+            [Opaque::Upgrade, Opaque::Apis, Opaque::LookupOfData, Opaque::Variables, Opaque::Lookup, Opaque::Excluded];
         unknown.extend(deployer.opaque.iter().filter(|kind| !built.contains(kind)).map(reader));
     }
     for &&Entry { manifest, deployer, .. } in controllers {
@@ -483,6 +484,7 @@ pub(super) fn may_read(kind: Opaque, is_manifest: bool) -> bool {
         | Opaque::Apis
         | Opaque::Variables
         | Opaque::Lookup
+        | Opaque::LookupOfData
         | Opaque::Excluded
         | Opaque::Clusters => false,
     }

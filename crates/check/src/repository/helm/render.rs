@@ -14,7 +14,7 @@ use crate::repository::{Build, Context, cache, kustomize, paths, targets};
 use crate::review::loss::is_data;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
-use object::{Value, yaml};
+use object::{Value, json, yaml};
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -83,6 +83,11 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             let again =
                 variant(Rendering::new(context, release, version, &flags), "again", Opaque::Upgrade, &mut build);
             mark_generated(&mut build.manifests, &mut again.unwrap_or_default().manifests, random_inputs.as_ref());
+        }
+        let is_kept = |it: &Manifest| it.value.annotation("helm.sh/resource-policy") == Some("keep");
+        let is_at_risk = |it: &Manifest| it.has_generated_data || it.kind() == "PersistentVolumeClaim" && !is_kept(it);
+        if build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup) && build.manifests.iter().any(is_at_risk) {
+            build.opaque(Opaque::LookupOfData, Vec::new());
         }
         if reads_version && context.sources.versions.is_empty() {
             compare_versions(context, release, version, &mut build);
@@ -347,6 +352,7 @@ impl<'a> Rendering<'a> {
             let files =
                 ["Chart.yaml", "values.yaml"].into_iter().filter_map(|name| release.file_of_chart(context, name));
             inputs.extend(files.flatten().chain(templates.iter().flat_map(|(_, text)| text.bytes())));
+            inputs.extend(release.post_renderers.iter().flat_map(json::to_vec));
             self.random_inputs = Some(cache::digest(&inputs));
         }
         let mut result = context.cache.run(&mut command, root);

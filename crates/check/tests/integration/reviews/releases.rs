@@ -211,3 +211,23 @@ fn the_defaults_of_a_chart_prove_nothing_about_other_values() {
         assert_eq!(found.first().map(ToString::to_string), is_unknown.then(|| "warning".to_owned()), "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn any_upgrade_can_lose_data_that_depends_on_lookup() {
+    let guard = r#"{{ if not (lookup "v1" "Secret" "shop" "s") }}"#;
+    let password =
+        "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: x{{ randAlphaNum 16 }} }\n";
+    let [old, new] = ["one", "two"].map(|tag| format!("{RELEASE}  values: {{image: {{tag: {tag}}}}}\n"));
+    for (object, is_unknown) in [(CLAIM, true), (password, true), (CONFIG_MAP, false)] {
+        let template = format!("{guard}\n{object}{{{{ end }}}}");
+        let report = review(&[CHART, ("release.yaml", &old), (TEMPLATE, &template)], &[("release.yaml", &new)]);
+        expect(&report, "not compared", is_unknown);
+    }
+}
+
+#[test]
+fn removing_a_second_copy_of_a_claim_deletes_nothing() {
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM), ("apps/b.yaml", CLAIM)];
+    expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), "data loss", false);
+}
