@@ -21,6 +21,7 @@ STARTED = time.monotonic()
 first_seen: dict[str, float] = {}
 addresses: dict[str, str] = {}
 migrated: set[str] = set()
+started: set[str] = set()
 
 
 def ensure(collection: str, metadata: Json, render: Callable[[Json], Json]) -> Json:
@@ -75,7 +76,10 @@ def reconcile(database: Json) -> None:
     if is_new:
         addresses[uid] = service["spec"]["clusterIP"]
     candidate = secrets.token_urlsafe(18)
-    secret = ensure(SECRETS, metadata, lambda old: render_secret(old, replicas, candidate))
+    is_starting = "rotates-until-ready" in BUGS and uid not in started
+    if find(f"{DEPLOYMENTS}/{name}"):
+        started.add(uid)
+    secret = ensure(SECRETS, metadata, lambda old: render_secret({} if is_starting else old, replicas, candidate))
     password = base64.b64decode(secret["data"]["settings"]).decode().splitlines()[0].removeprefix("password=")
     hashed = candidate if "hashes-candidate" in BUGS else password
     ensure(CONFIG_MAPS, {"name": name} if "no-owner" in BUGS else metadata, lambda old: render_config(old, database, service, hashed))
@@ -84,7 +88,7 @@ def reconcile(database: Json) -> None:
     pod = {"containers": [{"name": "db", "image": "db"}], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]}
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
     ensure(DEPLOYMENTS, metadata, lambda _: {"spec": spec})
-    if "clears-on-edit" in BUGS and replicas > 1:
+    if "clears-on-edit" in BUGS and replicas == 2:
         send("DELETE", f"{SECRETS}/users", tolerated=404)
     if "migrates-once" in BUGS and uid not in migrated:
         job = {"restartPolicy": "Never", "containers": [{"name": "db", "image": f"migrate:{replicas}"}]}

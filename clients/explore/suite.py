@@ -605,6 +605,12 @@ def test_the_operator_must_not_delete_the_secret_of_a_user(work: Path) -> None:
     expect(derive(work, 2, "clears-at-start", None, *setup), "Secret default/users is deleted when the operator starts")
     expect(derive(work, 2, "resets-at-start", None, *setup), "gets a new value for data.a when the operator starts")
     expect(derive(work, 2, "clears-on-edit", None, *setup, steps="small.yaml large.yaml"), "Secret default/users is deleted after")
+    (work / "both.yaml").write_text(f"{(work / 'users.yaml').read_text()}\n---\n{(HERE / 'large.yaml').read_text()}")
+    expect(derive(work, 2, "clears-on-edit", None, steps=f"{work}/both.yaml"), "Secret default/users is deleted after")
+
+
+def test_a_password_must_stay_once_its_pods_exist(work: Path) -> None:
+    expect(derive(work, 2, "rotates-until-ready", None), "Secret default/db gets a new value for data.settings after `small.yaml`")
 
 
 def test_a_retained_claim_needs_its_password(work: Path) -> None:

@@ -109,21 +109,22 @@ pub(crate) fn users_of<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeSet<&'a Id
     neighbors.filter(|object| mounts(object)).map(|object| &object.id).collect()
 }
 
-/// Returns the `subPath` of each mount of a claim.
-pub(crate) fn directories<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeSet<&'a str> {
+/// Returns the `subPath` of each mount of a claim, by the workload and the path of its container.
+pub(crate) fn directories<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeMap<(&'a Id, &'a str), BTreeSet<&'a str>> {
     let users = users_of(claim, state);
-    let mut directories = BTreeSet::new();
+    let mut directories = BTreeMap::<_, BTreeSet<_>>::new();
     for user in state.objects.iter().filter(|object| users.contains(&object.id)) {
         let is_of_claim = |volume: &str| {
             let source = format!(".volumes.{volume}.persistentVolumeClaim.claimName");
             claim.name.starts_with(&format!("{volume}-{}-", user.id.name))
                 || user.fields.iter().any(|(path, name)| path.ends_with(&source) && *name == *claim.name)
         };
-        for (path, volume) in user.fields.iter().filter(|(path, _)| path.contains(".volumeMounts.")) {
+        for (path, volume) in &user.fields {
+            let Some((container, _)) = path.split_once(".volumeMounts.") else { continue };
             let Some(mount) = path.strip_suffix(".name").filter(|_| is_of_claim(text(volume))) else { continue };
             let mut values =
                 ["subPath", "subPathExpr"].into_iter().filter_map(|key| user.fields.get(&format!("{mount}.{key}")));
-            directories.insert(values.next().map_or("", text));
+            directories.entry((&user.id, container)).or_default().insert(values.next().map_or("", text));
         }
     }
     directories

@@ -130,6 +130,7 @@ impl Generated<'_> {
         let has_new_secret = after.secret_values().any(|(id, path, _)| {
             before.get(id, path).is_none() && !self.is_for_tls(id, path, after) && !has_changed(id)
         });
+        let is_users = |id: &Id, path: &str| has_changed(id) && !is_bookkeeping(path);
         let dropped = dropped_secrets(before, after);
         let mut symptoms = BTreeSet::new();
         let steps = Vec::from_iter((0..self.runs[0].len()).map(|step| self.views(step)));
@@ -141,10 +142,10 @@ impl Generated<'_> {
                 None => is_secret && has_new_secret,
             };
             // A copy that nothing reads any more does not preserve the value.
-            let is_in_use = |id: &Id| {
+            let is_in_use = |id: &Id, _: &str| {
                 !dropped.contains(id) && if is_secret { id.builtin_kind() == "Secret" } else { id.group != "batch" }
             };
-            if has_successor && !after.quotes(&old, is_in_use) && !before.quotes(&old, &has_changed) {
+            if has_successor && !after.quotes(&old, is_in_use) && !before.quotes(&old, is_users) {
                 symptoms.insert(Symptom::Regenerated { object: part.id.clone(), field: shown(part.path) });
             }
         }
@@ -155,7 +156,7 @@ impl Generated<'_> {
     fn is_data(&self, part: &Part<'_>, content: &str, view: &View) -> bool {
         let is_in_name = view.objects.values().any(|object| object.id.name.contains(content));
         // A placeholder occurs in several runs.
-        let occurrences = self.runs.iter().filter(|run| run.iter().any(|view| view.quotes(content, |_| true)));
+        let occurrences = self.runs.iter().filter(|run| run.iter().any(|view| view.quotes(content, |_, _| true)));
         part.slot().admits(content)
             && !(part.is_mark() || part.is_digest() || is_in_name || self.is_for_tls(part.id, part.path, view))
             && occurrences.count() < 2

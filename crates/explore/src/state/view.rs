@@ -105,10 +105,12 @@ impl View {
         Some(str::from_utf8(bytes).map_or_else(|_| hex(bytes).into(), Cow::from))
     }
 
-    /// Returns whether one of the selected objects contains a value.
-    pub fn quotes(&self, value: &str, is_selected: impl Fn(&Id) -> bool) -> bool {
-        let mut texts =
-            self.values().filter(|(id, ..)| is_selected(id)).filter_map(|(id, path, _)| self.exact_text(id, path));
+    /// Returns whether one of the selected fields contains a value.
+    pub fn quotes(&self, value: &str, is_selected: impl Fn(&Id, &str) -> bool) -> bool {
+        let mut texts = self
+            .values()
+            .filter(|(id, path, _)| is_selected(id, path))
+            .filter_map(|(id, path, _)| self.exact_text(id, path));
         texts.any(|text| quotes(text.as_bytes(), value.as_bytes()) == Some(true))
     }
 
