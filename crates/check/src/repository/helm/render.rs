@@ -70,7 +70,10 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     }
     if let Some(manifests) = manifests {
         locate::add(context, release, version, manifests, &mut build);
+        // This flag has no effect on the objects, but keeps the cache from returning the random values of other inputs.
+        let description = random_inputs.iter().map(|digest| format!("--description={digest}"));
         let flags = release.upgrade_flags.as_ref().unwrap_or(&release.flags);
+        let flags = &Vec::from_iter(flags.iter().cloned().chain(description));
         let upgrade = |revision| Rendering {
             revision: reads_revision.then_some(revision),
             ..Rendering::new(context, release, version, flags)
@@ -78,10 +81,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         if release.upgrade_flags.is_some() {
             add_upgrade(upgrade(2), random_inputs.as_ref(), &mut build);
         } else if random_inputs.is_some() && release.owner.is_some() {
-            // The flag has no effect on the objects, but keeps the cache from returning the first rendering.
-            let flags = [&release.flags[..], &["--description=again".to_owned()]].concat();
-            let again =
-                variant(Rendering::new(context, release, version, &flags), "again", Opaque::Upgrade, &mut build);
+            let again = variant(Rendering::new(context, release, version, flags), "again", Opaque::Upgrade, &mut build);
             mark_generated(&mut build.manifests, &mut again.unwrap_or_default().manifests, random_inputs.as_ref());
         }
         let is_kept = |it: &Manifest| it.value.annotation("helm.sh/resource-policy") == Some("keep");

@@ -169,7 +169,7 @@ fn the_target_of_a_patch_must_match() {
 }
 
 #[test]
-#[ignore = "needs helm and kubectl"]
+#[ignore = "needs helm"]
 fn the_target_of_a_post_renderer_must_match() {
     let patch = "{target: {name: settings}, patch: '- {op: add, path: /data, value: {}}'}";
     let release = format!("{RELEASE}  postRenderers: [{{kustomize: {{patches: [{patch}]}}}}]");

@@ -231,3 +231,17 @@ fn removing_a_second_copy_of_a_claim_deletes_nothing() {
     let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM), ("apps/b.yaml", CLAIM)];
     expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), "data loss", false);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_post_renderer_causes_an_upgrade_although_the_rendering_is_cached() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData:\n  password: x{{ randAlphaNum 16 }}";
+    let cache = tempfile::tempdir().unwrap();
+    let roots = [1, 2].map(|tag| {
+        let release = format!("{RELEASE}  postRenderers: [{{kustomize: {{images: [{{name: a, newTag: v{tag}}}]}}}}]");
+        repository(&[CHART, ("release.yaml", &release), (TEMPLATE, secret)])
+    });
+    let cached =
+        |root: &TempDir| Sources { cache: Some(cache.path().into()), caches_builds: true, ..sources(root.path()) };
+    expect(&compare_sources(roots.each_ref().map(cached)), "generates new values", true);
+}

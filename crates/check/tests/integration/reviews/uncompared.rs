@@ -165,9 +165,11 @@ fn a_changed_chart_with_lookup_is_not_compared() {
     let files = |template| [CHART, ("release.yaml", RELEASE), (TEMPLATE, template)];
     expect(&review(&files(CLAIM), &[(TEMPLATE, &guarded)]), "not compared: HelmRelease", true);
     expect(&review(&files(&guarded), &[]), "not compared", false);
+    let without_data = guarded.replace(CLAIM, CONFIG_MAP);
     for (values, is_unknown) in [("keep: false", true), ("image: {tag: next}", false)] {
         let release = format!("{RELEASE}  values: {{{values}}}");
-        expect(&review(&files(&guarded), &[("release.yaml", &release)]), "not compared: HelmRelease", is_unknown);
+        let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &without_data)];
+        expect(&review(&files, &[("release.yaml", &release)]), "not compared: HelmRelease", is_unknown);
     }
     expect(&review(&files(CLAIM), &[(TEMPLATE, &format!("# lookup\n{CLAIM}"))]), "not compared", false);
 }
