@@ -124,7 +124,7 @@ fn weigh(fault: &Fault, difference: &Symptom) -> Weight {
 /// Returns whether a difference in another object may be a record of a repair, or refer to the new child.
 fn may_follow_repair(difference: &Symptom) -> bool {
     match difference {
-        Symptom::Field { field, .. } if is_within(field, "status") => !is_setback(difference),
+        _ if difference.is_in_status() => !is_setback(difference),
         Symptom::Field { field, .. } if is_within(field, "metadata.annotations") => true,
         // The operator may restart the Pods that need the new child.
         Symptom::Field { field, expected: None, .. } => field.contains(".metadata.annotations."),

@@ -159,7 +159,10 @@ impl Search<'_> {
                 ),
             }
         }
-        for (id, field) in baseline.unverified().into_iter().filter(|_| !self.checks.oracles.is_empty()) {
+        if self.checks.oracles.is_empty() {
+            return;
+        }
+        for (id, field) in baseline.unverified() {
             let message =
                 format!("{field} of {id} looks like the hash of a generated value, but cannot be compared with it");
             self.doubt(Some(Limit::Unverified), message);

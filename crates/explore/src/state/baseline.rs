@@ -296,12 +296,12 @@ impl Baseline {
 
     /// Returns the fields on which the references disagree, although their values are not generated.
     pub fn races(&self) -> BTreeSet<(Id, String)> {
-        (0..self.runs[0].len()).flat_map(|step| Variation(&self.after(&(step..step + 1))).races()).collect()
+        (0..self.runs[0].len()).flat_map(|step| Variation(&self.generated().views(step)).races()).collect()
     }
 
     /// Returns the fields with a digest that may stand for a password, and that cannot be compared with it.
     pub fn unverified(&self) -> BTreeSet<(Id, String)> {
-        (0..self.runs[0].len()).flat_map(|step| Links::learn(&self.after(&(step..step + 1))).unverified()).collect()
+        (0..self.runs[0].len()).flat_map(|step| Links::learn(&self.generated().views(step)).unverified()).collect()
     }
 
     /// Finds the generated values that a step has replaced, except for those of the objects that the user `has_changed`.
@@ -318,7 +318,7 @@ impl Baseline {
     }
 
     fn after(&self, steps: &Range<usize>) -> Vec<&View> {
-        self.runs.iter().map(|run| &run[steps.end - 1]).collect()
+        self.generated().views(steps.end - 1)
     }
 
     fn generated(&self) -> Generated<'_> {

@@ -18,7 +18,7 @@ pub(super) struct Generated<'a> {
     pub runs: &'a [Vec<View>],
 }
 
-impl Generated<'_> {
+impl<'a> Generated<'a> {
     /// Finds the generated values that a run has replaced while it took `steps`, although every reference keeps them
     /// once they are set, and the Pod templates that it has changed more often than any reference.
     pub fn rewritten(&self, steps: Range<usize>, actual: &View) -> Vec<Symptom> {
@@ -175,7 +175,8 @@ impl Generated<'_> {
         })
     }
 
-    fn views(&self, step: usize) -> Vec<&View> {
+    /// Returns the state of each reference after `step`.
+    pub fn views(&self, step: usize) -> Vec<&'a View> {
         self.runs.iter().map(|run| &run[step]).collect()
     }
 
