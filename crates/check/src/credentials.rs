@@ -1,7 +1,6 @@
 //! Recognizes credentials by their names, for the findings that quote an input.
 
 use crate::input::origin::{Origin, scalar_text};
-
 use crate::inventory::Entry;
 use crate::repository::fields::nodes;
 use crate::secrets::{is_separator, secret_of};

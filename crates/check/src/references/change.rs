@@ -2,20 +2,17 @@
 
 use super::fields::{Reference, names_of_binding, references};
 use super::{Name, Objects, Resolution, container_ports, may_create_in, name};
-
 use crate::input::{Manifest, pod_spec_path};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
 use crate::repository::deploying_tool;
 use crate::repository::fields::{entries, list, nodes, scalar, text};
-
 use crate::review::is_accepted;
 use crate::review::loss::has_operator_data;
 use crate::settings::Settings;
 use crate::unknown::has_placeholder;
 use object::Value;
 use std::collections::{BTreeSet, HashMap, HashSet};
-
 use std::sync::Arc;
 
 /// The difference from the previous revision.

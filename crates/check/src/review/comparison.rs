@@ -9,7 +9,6 @@ use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool, Update};
 use crate::platform;
-
 use crate::settings::Settings;
 use object::Value;
 use std::collections::HashSet;

@@ -6,7 +6,6 @@ mod derivation;
 pub(crate) mod diff;
 mod edits;
 mod fate;
-
 mod handover;
 mod harmless;
 pub(crate) mod loss;
@@ -14,7 +13,6 @@ mod obstacles;
 mod prerequisites;
 mod project;
 mod public;
-
 mod renderings;
 mod settings;
 mod uncompared;

@@ -3,7 +3,6 @@
 use super::{keywords, layout, structural};
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
-
 use object::internal::spelling::distance;
 use object::{Value, json, yaml};
 use runtime::json_schema;

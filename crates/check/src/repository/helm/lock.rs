@@ -1,7 +1,6 @@
 //! The `Chart.lock` of a local chart.
 
 use super::stage::read;
-
 use crate::repository::fields::{entries, list, text};
 use crate::repository::{Context, cache, wildcard};
 use object::{Value, json};
