@@ -28,6 +28,16 @@ test("the list starts empty, follows changes and filters", async () => {
   await page.getByText("No Application matches").waitFor();
 });
 
+test("the screen changes together with the URL", async () => {
+  const screenAfter = (view) =>
+    page.evaluate((fragment) => {
+      location.hash = fragment;
+      return document.querySelector("nav [aria-current]").textContent;
+    }, `#/${view}`);
+  assert.equal(await screenAfter("permits"), "Permits");
+  assert.equal(await screenAfter("applications"), "Applications");
+});
+
 test("the tree names the reason of a Pod, and the panels show ownership, drift and quota", async () => {
   await hub.kubectl("create quota small --hard=pods=7");
   await hub.apply(

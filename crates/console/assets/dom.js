@@ -75,9 +75,12 @@ export function redraw() {
   isScheduled = true;
   requestAnimationFrame(() => {
     isScheduled = false;
-    drawPage?.();
+    drawNow();
   });
 }
+
+/** Draws the page without waiting for a frame. */
+export const drawNow = () => drawPage?.();
 
 /** @param {View | string} view */
 const identityOf = (view) => (typeof view === "string" ? "" : `${view.tag} ${view.props.key ?? ""}`);

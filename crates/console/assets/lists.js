@@ -42,7 +42,8 @@ export function followList(operation, cluster) {
   const list = followEach(operation, [...new Set([...context, ...owned])]);
   // An owner who has no namespace yet, or may not use Applications, starts on the tenant's screen.
   if (list.source.error?.code === 403 && !currentRoute().path.length && data?.tenants.some((tenant) => tenant.owned))
-    location.replace(hrefOf(["tenants"]));
+    // A navigation draws the page, so it waits until this drawing has ended.
+    queueMicrotask(() => location.replace(hrefOf(["tenants"])));
   return list;
 }
 

@@ -1,6 +1,6 @@
 // The fragment of the URL, which holds the whole state of a view: `#/PATH?QUERY`.
 
-import { redraw } from "./dom.js";
+import { drawNow, redraw } from "./dom.js";
 
 /** @typedef {Record<string, string | number | undefined>} Query */
 /** @typedef {{path: string[], query: Record<string, string | undefined>}} Route */
@@ -52,4 +52,5 @@ export function setQuery(changes) {
   redraw();
 }
 
-addEventListener("hashchange", redraw);
+// Unlike `hashchange`, this event is part of the navigation, so the previous screen never remains under the new URL.
+addEventListener("popstate", drawNow);
