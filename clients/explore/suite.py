@@ -594,7 +594,7 @@ def test_a_hash_must_be_that_of_the_stored_password(work: Path) -> None:
 def test_an_edit_that_may_lose_data_is_no_result_unless_it_is_accepted(work: Path) -> None:
     steps = "small.yaml large.yaml"
     expect(derive(work, 2, "rotates", None, steps=steps), "Secret default/db gets a new value for data.settings", "--accept destructive")
-    expect(derive(work, 2, "moves-claim", None, steps=steps), "the empty PersistentVolumeClaim default/db-2 takes the place of db-1")
+    expect(derive(work, 2, "moves-claim", None, steps=steps), "PersistentVolumeClaim default/db-2 takes the place of db-1")
     derive(work, 0, "rotates", None, "--accept=destructive", steps=steps)
     derive(work, 0, "", None, steps=steps)
 

@@ -1,9 +1,11 @@
 //! Decides which differences of a run with a fault are symptoms, and which are only hints.
 
 use crate::checks::Strictness;
+use crate::custody::{self, Intent, Loss, Period};
 use crate::evidence::is_setback;
 use crate::perturbation::Fault;
 use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom, is_within};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The starts of the names, zones and addresses of the simulated nodes. A new Pod can be placed on any of them.
@@ -66,14 +68,16 @@ impl Transition<'_> {
             }
         }
         let losses = self.losses();
-        let replaced = self.deleted_child.map(|child| baseline.replaced(before, after, |id| id == child));
+        let is_regenerated = |difference: &Symptom| matches!(difference, Symptom::Regenerated { .. });
+        let child = self.deleted_child.filter(|_| differences.iter().any(is_regenerated));
+        let replaced = child.map(|child| self.losses_of_repair(child)).unwrap_or_default();
         for difference in differences {
             let weight = match fault {
                 _ if strictness == Strictness::Lenient && baseline.may_be_harmless(&difference, steps, after) => {
                     Weight::Hint
                 }
                 _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
-                _ if replaced.as_ref().is_some_and(|replaced| replaced.contains(&difference)) => Weight::Harm,
+                _ if replaced.iter().any(|loss| loss.explains(&difference)) => Weight::Harm,
                 Some(fault) if !losses.includes(&difference) => weigh(fault, &difference),
                 _ => Weight::Harm,
             };
@@ -85,6 +89,18 @@ impl Transition<'_> {
         }
         Symptom::sort(&mut judgement.symptoms);
         judgement
+    }
+
+    /// Returns the data that is lost beyond what the user has deleted with a child.
+    fn losses_of_repair(&self, child: &Id) -> BTreeSet<Loss> {
+        let versions = self.after.versions.iter().filter(|version| version.object.id == *child);
+        let deletions = versions.filter(|version| !version.exists || version.object.is_terminating());
+        let user_commits = deletions.take(1).map(|version| version.object.revision).collect();
+        let periods = [
+            Period { end: self.before, intent: Intent::Edit, user_commits: BTreeSet::new() },
+            Period { end: self.after, intent: Intent::Edit, user_commits },
+        ];
+        custody::losses(&periods, self.baseline)
     }
 
     /// Returns whether a claim is missing that the references delete too, and that they have only as a leftover.

@@ -3,13 +3,13 @@
 //! [`explore`] records undisturbed runs of a [`Scenario`], plans perturbations from them, and compares each perturbed
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
-//! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `destruction`,
-//! `reference`, `evidence`, `workloads`, `priority`, `plan`, `run`, `judgement`, `rig`, `invariant`, `inputs`, `generate`,
+//! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
+//! `evidence`, `priority`, `plan`, `run`, `judgement`, `custody`, `workloads`, `rig`, `invariant`, `inputs`, `generate`,
 //! `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`.
 //! This crate is internal.
 
 mod checks;
-mod destruction;
+mod custody;
 mod edit;
 mod error;
 mod evidence;

@@ -1,5 +1,6 @@
 //! The undisturbed runs of a sequence.
 
+use crate::custody::{Intent, Period};
 use crate::evidence::halted;
 use crate::perturbation::{Fault, Perturbation};
 use crate::run::{Guide, Recording, Runner};
@@ -195,6 +196,24 @@ pub(crate) fn losses_in(run: &Recording, step: usize) -> Option<Losses<'_>> {
     let writes = &run.activities[step].user_writes;
     let is_deleted = |id: &Id| writes.iter().any(|write| write.id == *id && write.verb.starts_with("delete"));
     Some(Losses::new(before, after, is_deleted))
+}
+
+/// Returns the periods of a run: its setup, the start of the operator, and each of some first steps.
+pub(crate) fn periods<'a>(run: &'a Recording, actions: &[Action]) -> Vec<Period<'a>> {
+    let intent = |step: usize| match actions[..step].split_last() {
+        None => Intent::Start,
+        Some((last, earlier)) => match last.step {
+            Step::Apply(_) if !earlier.iter().any(|action| action.overlaps(last)) => Intent::Addition,
+            Step::Delete(_) => Intent::Deletion,
+            Step::Apply(_) | Step::Run(_) => Intent::Edit,
+        },
+    };
+    let steps = (0..=actions.len()).zip(&run.checkpoints).map(|(step, end)| {
+        let user_commits = run.activities[step].user_writes.iter().map(|write| write.revision).collect();
+        Period { end, intent: intent(step), user_commits }
+    });
+    let setup = Period { end: &run.setup, intent: Intent::Setup, user_commits: BTreeSet::new() };
+    [setup].into_iter().chain(steps).collect()
 }
 
 /// Returns the data that the operator has deleted and created again within a step of an undisturbed run.

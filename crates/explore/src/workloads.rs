@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The ends of the paths by which a Pod template refers to an object that its Pods need, with the object's kind.
-const REFERENCES: [(&str, &str); 9] = [
+pub(crate) const REFERENCES: [(&str, &str); 9] = [
     (".persistentVolumeClaim.claimName", "PersistentVolumeClaim"),
     (".serviceAccountName", "ServiceAccount"),
     (".secret.secretName", "Secret"),
@@ -99,39 +99,8 @@ pub(crate) fn kept_templates<'a>(before: &Checkpoint, after: &'a Checkpoint) -> 
     after.objects.iter().filter(is_kept).filter_map(changed_input).collect()
 }
 
-/// Returns the objects whose Pods mount a claim, except for Jobs, which finish.
-pub(crate) fn users_of<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeSet<&'a Id> {
-    let mounts = |object: &Object| {
-        let mut volumes = object.fields.iter().filter(|(path, _)| path.ends_with(".persistentVolumeClaim.claimName"));
-        object.has_template_of(claim) || volumes.any(|(_, name)| *name == *claim.name)
-    };
-    let neighbors = state.objects.iter().filter(|it| it.id.namespace == claim.namespace && it.id.group != "batch");
-    neighbors.filter(|object| mounts(object)).map(|object| &object.id).collect()
-}
-
-/// Returns the `subPath` of each mount of a claim, by the workload and the path of its container.
-pub(crate) fn directories<'a>(claim: &Id, state: &'a Checkpoint) -> BTreeMap<(&'a Id, &'a str), BTreeSet<&'a str>> {
-    let users = users_of(claim, state);
-    let mut directories = BTreeMap::<_, BTreeSet<_>>::new();
-    for user in state.objects.iter().filter(|object| users.contains(&object.id)) {
-        let is_of_claim = |volume: &str| {
-            let source = format!(".volumes.{volume}.persistentVolumeClaim.claimName");
-            claim.name.starts_with(&format!("{volume}-{}-", user.id.name))
-                || user.fields.iter().any(|(path, name)| path.ends_with(&source) && *name == *claim.name)
-        };
-        for (path, volume) in &user.fields {
-            let Some((container, _)) = path.split_once(".volumeMounts.") else { continue };
-            let Some(mount) = path.strip_suffix(".name").filter(|_| is_of_claim(text(volume))) else { continue };
-            let mut values =
-                ["subPath", "subPathExpr"].into_iter().filter_map(|key| user.fields.get(&format!("{mount}.{key}")));
-            directories.entry((&user.id, container)).or_default().insert(values.next().map_or("", text));
-        }
-    }
-    directories
-}
-
 /// Returns the path of the Pod spec of an object that runs Pods.
-fn pod_spec(id: &Id) -> Option<&'static str> {
+pub(crate) fn pod_spec(id: &Id) -> Option<&'static str> {
     match id.builtin_kind() {
         "Pod" => Some(".spec"),
         "CronJob" => Some(".spec.jobTemplate.spec.template.spec"),

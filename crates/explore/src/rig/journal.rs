@@ -4,7 +4,9 @@ use super::{Rejection, secrets};
 use crate::checks::Strictness;
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
-use crate::state::{Change, Checkpoint, Id, Object, Rules, Symbols, differing, is_lock, items, mentions_volume, text};
+use crate::state::{
+    Change, Checkpoint, Id, Object, Rules, Symbols, Version, differing, is_lock, items, mentions_volume, text,
+};
 use apiserver::registry::Stored;
 use bytes::Bytes;
 use confidential::Redactor;
@@ -13,6 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Event, Key, Range, Revision, Store, Watch, WatchError};
+
+/// The number of versions that a step keeps of one object. It bounds the memory if an operator writes in a loop.
+const MAX_VERSIONS: usize = 64;
 
 /// The objects of a cluster and their history. Objects from the server's start-up appear once they change.
 pub(crate) struct Journal {
@@ -317,6 +322,7 @@ impl Journal {
         if let Some(previous) = previous.as_ref().filter(|_| !object.is_derived) {
             self.note_renewals(previous, &object, event.revision);
         }
+        self.note_version(&object, event.value.is_some());
         let effect = match &previous {
             None => Effect::Created,
             Some(_) if event.value.is_none() => Effect::Deleted,
@@ -352,6 +358,14 @@ impl Journal {
         }
         let (revision, id) = (event.revision, object.id.clone());
         self.commits.push(Commit { revision, id, effect, change, is_derived: object.is_derived, stops, request: None });
+    }
+
+    fn note_version(&mut self, object: &Arc<Object>, exists: bool) {
+        let versions = &mut self.recent.versions;
+        let has_room = || versions.iter().filter(|it| it.object.id == object.id).count() < MAX_VERSIONS;
+        if self.rules.strictness == Strictness::Strict && !object.is_derived && has_room() {
+            versions.push(Version { object: object.clone(), exists });
+        }
     }
 
     /// Returns the workload from which an object is derived, or else the object itself.

@@ -2,6 +2,7 @@
 
 use super::Search;
 use crate::checks::Strictness;
+use crate::custody::{self, Intent, Period};
 use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
 use crate::reference::{self, Reference};
@@ -11,7 +12,7 @@ use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Change, Checkpoint, Id, Symptom};
 use crate::verdict::missing_work;
-use crate::{ExtraFault, Limit, Oracle, Replay, Scope, destruction, inputs, plan, workloads};
+use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
@@ -190,14 +191,16 @@ impl Search<'_> {
             [] => "when the operator starts".to_owned(),
             _ => format!("after `{}` without any fault", Sequence::describe(actions)),
         };
-        destruction::unrequested(actions, run, baseline).iter().for_each(|loss| self.note_loss(loss, &circumstance));
+        self.note_losses(&reference::periods(run, actions), baseline, &circumstance);
     }
 
-    /// Records a doubt about a loss of data, with the first circumstance in which it occurs.
-    fn note_loss(&self, loss: &str, circumstance: &str) {
-        let start = format!("data may be lost: {loss} ");
-        if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
-            self.doubt(Some(Limit::Destructive), start + circumstance);
+    /// Records a doubt about each loss of data in the last of some periods, with the first circumstance in which it occurs.
+    fn note_losses(&self, periods: &[Period<'_>], baseline: &Baseline, circumstance: &str) {
+        for loss in custody::losses(periods, baseline) {
+            let start = format!("data may be lost: {loss} ");
+            if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
+                self.doubt(Some(Limit::Destructive), start + circumstance);
+            }
         }
     }
 
@@ -262,14 +265,13 @@ impl Search<'_> {
     }
 
     /// Records the differences that a fault has caused in a run that passes, each with its first perturbation.
-    pub(super) fn note_differences(&self, run: &Recording, perturbation: &Perturbation) {
+    pub(super) fn note_differences(&self, reference: &Reference, run: &Recording, perturbation: &Perturbation) {
         // A fault at rest has a checkpoint of its own.
-        if let (Fault::Upgrade {}, Some([before, after, ..])) =
-            (&perturbation.fault, run.checkpoints.get(perturbation.step..))
-        {
-            for loss in destruction::of_upgrade(before, after) {
-                self.note_loss(&loss, &format!("if {perturbation}"));
-            }
+        if let (Fault::Upgrade {}, Some(end)) = (&perturbation.fault, run.checkpoints.get(perturbation.step + 1)) {
+            let mut periods = reference::periods(run, &reference.sequence.actions[..perturbation.step]);
+            periods.push(Period { end, intent: Intent::Addition, user_commits: BTreeSet::new() });
+            let baseline = reference::guide(&reference.runs.read(), None).baseline;
+            self.note_losses(&periods, &baseline, &format!("if {perturbation}"));
         }
         let mut hinted = self.hinted.lock();
         for difference in &run.hints {

@@ -549,7 +549,7 @@ impl Search<'_> {
             }
         }
         let Some(symptom) = run.symptoms.first().cloned() else {
-            self.note_differences(&run, perturbation);
+            self.note_differences(reference, &run, perturbation);
             return Ok(true);
         };
         if !is_known(&symptom) {

@@ -1,11 +1,12 @@
 //! Evaluates a run against several reference runs. Only the values on which the references agree are required.
 
 use super::copies::Links;
-use super::generated::{Generated, misrendered};
+use super::data::DataFields;
+use super::generated::Generated;
 use super::loss::Losses;
 use super::names::Names;
 use super::skipped::Work;
-use super::variation::Variation;
+use super::variation::{Variation, misrendered};
 use super::view::{View, count, shown};
 use super::{Fields, Id, ORDER, Object, Symptom, differing, is_bookkeeping, is_within, text};
 use serde_json::Value;
@@ -19,6 +20,8 @@ pub(crate) struct Checkpoint {
     pub objects: Vec<Arc<Object>>,
     pub created: Vec<Arc<Object>>,
     pub deleted: Vec<Arc<Object>>,
+    /// The commits, in order. Of an object that keeps changing, only the first ones are kept.
+    pub versions: Vec<Version>,
     /// The objects and the paths of the fields that updates have changed.
     pub updated: BTreeSet<(Id, String)>,
     /// The strings that updates have replaced, with their objects and paths.
@@ -29,6 +32,14 @@ pub(crate) struct Checkpoint {
     pub stopped: BTreeSet<Id>,
     /// The custom resources that have had a warning Event about a volume, in this step or an earlier one.
     pub volume_warnings: BTreeSet<Id>,
+}
+
+/// The result of one commit.
+#[derive(Clone, Debug)]
+pub(crate) struct Version {
+    /// The new version, or the last one if the object no longer `exists`.
+    pub object: Arc<Object>,
+    pub exists: bool,
 }
 
 impl Checkpoint {
@@ -304,17 +315,9 @@ impl Baseline {
         (0..self.runs[0].len()).flat_map(|step| Links::learn(&self.generated().views(step)).unverified()).collect()
     }
 
-    /// Finds the generated values that a step has replaced, except for those of the objects that the user `has_changed`.
-    pub fn replaced(
-        &self,
-        before: &Checkpoint,
-        after: &Checkpoint,
-        has_changed: impl Fn(&Id) -> bool,
-    ) -> BTreeSet<Symptom> {
-        let [before, after] = [before, after].map(|state| View::new(state, &self.names));
-        self.generated().replaced(&before, &after, |id| {
-            [&before, &after].iter().filter_map(|view| view.objects.get(id)).any(|it| has_changed(&it.id))
-        })
+    /// Returns the fields in which the references have generated data.
+    pub fn data_fields(&self) -> DataFields<'_> {
+        DataFields::learn(&self.generated())
     }
 
     fn after(&self, steps: &Range<usize>) -> Vec<&View> {

@@ -12,10 +12,18 @@ pub(crate) fn mentions_volume(text: &str) -> bool {
 }
 
 impl Object {
-    /// Returns whether it is a claim that is created without a volume or a source of data.
-    pub fn is_empty_claim(&self) -> bool {
-        let origins = [".spec.volumeName", ".spec.dataSource.name", ".spec.dataSourceRef.name"];
-        self.id.builtin_kind() == "PersistentVolumeClaim" && origins.iter().all(|path| self.text_at(path).is_empty())
+    /// Returns the volume that a claim names, or an empty string.
+    pub fn volume(&self) -> &str {
+        self.text_at(".spec.volumeName")
+    }
+
+    /// Returns whether a new claim may get the data of an earlier one: it has that claim's volume, or a source of data
+    /// that the earlier one did not start from.
+    pub fn may_inherit(&self, earlier: &Object) -> bool {
+        let has_own_source =
+            |path: &&str| !self.text_at(path).is_empty() && self.text_at(path) != earlier.text_at(path);
+        (!self.volume().is_empty() && self.volume() == earlier.volume())
+            || [".spec.dataSource.name", ".spec.dataSourceRef.name"].iter().any(has_own_source)
     }
 
     /// Returns whether it is a StatefulSet that creates a claim from one of its templates.

@@ -5,8 +5,10 @@ use super::object::keys;
 use super::{Id, differing, flatten};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use data_encoding::HEXLOWER;
 use memchr::memmem;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -50,12 +52,17 @@ impl Exact {
         Exact(scalars.chain(identity.map(|(path, value)| (path.to_owned(), value.into()))).collect())
     }
 
-    pub(super) fn bytes(&self, path: &str) -> Option<&[u8]> {
+    pub(crate) fn bytes(&self, path: &str) -> Option<&[u8]> {
         self.0.get(path).map(Vec::as_slice)
     }
 
     pub(super) fn text(&self, path: &str) -> Option<&str> {
         str::from_utf8(self.0.get(path)?).ok()
+    }
+
+    /// Returns any value as a text. A binary one is in hexadecimal.
+    pub(crate) fn printable(&self, path: &str) -> Option<Cow<'_, str>> {
+        self.bytes(path).map(printable)
     }
 
     /// Returns the alphanumeric parts of a text. A binary value is one word.
@@ -112,7 +119,7 @@ impl Exact {
     }
 
     /// Returns whether both have the same value at a path.
-    pub(super) fn shares(&self, other: &Exact, path: &str) -> bool {
+    pub(crate) fn shares(&self, other: &Exact, path: &str) -> bool {
         self.0.get(path).is_some_and(|value| other.0.get(path) == Some(value))
     }
 
@@ -138,8 +145,13 @@ impl fmt::Debug for Exact {
     }
 }
 
+/// Returns a text as it is, and a binary value in hexadecimal.
+pub(super) fn printable(bytes: &[u8]) -> Cow<'_, str> {
+    str::from_utf8(bytes).map_or_else(|_| HEXLOWER.encode(bytes).into(), Cow::from)
+}
+
 /// Returns whether a text contains a value, as it is or in base64, unless the value is too short to decide that.
-pub(super) fn quotes(text: &[u8], value: &[u8]) -> Option<bool> {
+pub(crate) fn quotes(text: &[u8], value: &[u8]) -> Option<bool> {
     let contains = |text: &[u8]| {
         let has = |part: &[u8]| memmem::find(text, part).is_some();
         // Punctuation is not compared, because a URL or a configuration file escapes it.

@@ -1,11 +1,10 @@
 //! Follows generated values, such as passwords and checksums. They differ between runs, so the references only show
 //! when they change and where they are quoted.
 
-use super::exact::{MIN_QUOTE, Material, quotes};
+use super::exact::{Material, quotes};
 use super::loss::is_secret_value;
-use super::object::mask;
-use super::outline::{Outline, PLACEHOLDER, Slot};
-use super::variation::{Part, Variation};
+use super::outline::{Outline, Slot};
+use super::variation::Variation;
 use super::view::{View, shown};
 use super::{Id, Object, Symptom, differing, is_bookkeeping, is_within, text};
 use serde_json::Value;
@@ -124,57 +123,6 @@ impl<'a> Generated<'a> {
         changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
     }
 
-    /// Finds the fields whose generated value has given way to another between two views. The values in the objects that
-    /// the user `has_changed` are the user's to replace.
-    pub fn replaced(&self, before: &View, after: &View, has_changed: impl Fn(&Id) -> bool) -> BTreeSet<Symptom> {
-        let has_new_secret = after.secret_values().any(|(id, path, _)| {
-            before.get(id, path).is_none() && !self.is_for_tls(id, path, after) && !has_changed(id)
-        });
-        let is_users = |id: &Id, path: &str| has_changed(id) && !is_bookkeeping(path);
-        let dropped = dropped_secrets(before, after);
-        let mut symptoms = BTreeSet::new();
-        let steps = Vec::from_iter((0..self.runs[0].len()).map(|step| self.views(step)));
-        for part in steps.iter().flat_map(|views| Variation(views).parts()) {
-            let Some(old) = part.content(before).filter(|old| self.is_data(&part, old, before)) else { continue };
-            let is_secret = is_secret_value(part.id, part.path);
-            let has_successor = match after.exact(part.id, part.path).filter(|_| !dropped.contains(part.id)) {
-                Some(new) => Some(new) != before.exact(part.id, part.path),
-                None => is_secret && has_new_secret,
-            };
-            // A copy that nothing reads any more does not preserve the value.
-            let is_in_use = |id: &Id, _: &str| {
-                !dropped.contains(id) && if is_secret { id.builtin_kind() == "Secret" } else { id.group != "batch" }
-            };
-            if has_successor && !after.quotes(&old, is_in_use) && !before.quotes(&old, is_users) {
-                symptoms.insert(Symptom::Regenerated { object: part.id.clone(), field: shown(part.path) });
-            }
-        }
-        symptoms
-    }
-
-    /// Returns whether the content of a part in a view was generated, and cannot be derived or issued again.
-    fn is_data(&self, part: &Part<'_>, content: &str, view: &View) -> bool {
-        let is_in_name = view.objects.values().any(|object| object.id.name.contains(content));
-        // A placeholder occurs in several runs.
-        let occurrences = self.runs.iter().filter(|run| run.iter().any(|view| view.quotes(content, |_, _| true)));
-        part.slot().admits(content)
-            && !(part.is_mark() || part.is_digest() || is_in_name || self.is_for_tls(part.id, part.path, view))
-            && occurrences.count() < 2
-    }
-
-    /// Returns whether a value is a certificate or a key beside one, or quotes such a value.
-    fn is_for_tls(&self, id: &Id, path: &str, view: &View) -> bool {
-        let material = |id: &Id, path: &str| view.objects.get(id)?.exact.material(path);
-        let has_certificate = |secret: &Id| {
-            view.secret_values().any(|(id, key, _)| id == secret && material(id, key) == Some(Material::Certificate))
-        };
-        let sources = view.secret_values().filter(|(id, key, _)| material(id, key).is_some() && has_certificate(id));
-        let mut values = sources.filter_map(|(secret, key, _)| view.exact(secret, key));
-        view.exact(id, path).is_some_and(|text| {
-            quotes(text, b"BEGIN CERTIFICATE") == Some(true) || values.any(|value| quotes(text, value) == Some(true))
-        })
-    }
-
     /// Returns the state of each reference after `step`.
     pub fn views(&self, step: usize) -> Vec<&'a View> {
         self.runs.iter().map(|run| &run[step]).collect()
@@ -227,7 +175,7 @@ impl<'a> Generated<'a> {
         self.runs.iter().map(|run| &run[0]).any(|start| {
             if !is_secret_value(id, path) {
                 let is_harmless =
-                    || is_bookkeeping(path) || !self.is_random(0, id, path) || self.is_for_tls(id, path, start);
+                    || is_bookkeeping(path) || !self.is_random(0, id, path) || is_tls_material(id, path, start);
                 return start.get(id, path).is_some() && is_harmless();
             }
             let issued = |id: &Id, path: &str| {
@@ -241,14 +189,17 @@ impl<'a> Generated<'a> {
     }
 }
 
-/// Returns the Secrets that a workload has stopped referring to.
-fn dropped_secrets<'a>(before: &'a View, after: &View) -> BTreeSet<&'a Id> {
-    let is_used = |secret: &Id, view: &View| {
-        let mut fields = view.values().filter(|(id, ..)| id.is_workload() && id.namespace == secret.namespace);
-        fields.any(|(_, path, name)| path.contains(".secret") && *name == *secret.name)
+/// Returns whether a value is a certificate or a key beside one, or quotes such a value.
+pub(super) fn is_tls_material(id: &Id, path: &str, view: &View) -> bool {
+    let material = |id: &Id, path: &str| view.objects.get(id)?.exact.material(path);
+    let has_certificate = |secret: &Id| {
+        view.secret_values().any(|(id, key, _)| id == secret && material(id, key) == Some(Material::Certificate))
     };
-    let secrets = before.counts.keys().filter(|id| id.builtin_kind() == "Secret");
-    secrets.filter(|secret| is_used(secret, before) && !is_used(secret, after)).collect()
+    let sources = view.secret_values().filter(|(id, key, _)| material(id, key).is_some() && has_certificate(id));
+    let mut values = sources.filter_map(|(secret, key, _)| view.exact(secret, key));
+    view.exact(id, path).is_some_and(|text| {
+        quotes(text, b"BEGIN CERTIFICATE") == Some(true) || values.any(|value| quotes(text, value) == Some(true))
+    })
 }
 
 /// Returns whether a value may be the checksum of a Secret or a ConfigMap that has changed, which is checked instead.
@@ -264,36 +215,6 @@ fn follows_configuration(id: &Id, path: &str, before: &View, actual: &View) -> b
                 && source.namespace == id.namespace
                 && old.zip(new).is_some_and(|(old, new)| has_new_data(old, new))
         })
-}
-
-/// Finds the strings that quote generated values of Secrets, and whose remaining text differs from that of all references.
-pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
-    let [first, others @ ..] = expected else { return Vec::new() };
-    let is_generated =
-        |&(id, path, _): &(&Id, &str, &Value)| others.iter().any(|view| view.get(id, path) != first.get(id, path));
-    let sources: Vec<_> = first.secret_values().filter(is_generated).collect();
-    let symptoms = actual.values().filter(is_generated).filter_map(|(id, path, _)| {
-        let outline = |view: &View| {
-            let whole = view.plaintext(id, path)?;
-            let quotes = sources.iter().filter_map(|(secret, key, _)| view.plaintext(secret, key));
-            let quotes = quotes.filter(|quote| quote.len() >= MIN_QUOTE && *quote != whole);
-            Some(quotes.fold(whole.to_owned(), |text, quote| text.replace(quote, PLACEHOLDER)))
-        };
-        let usual = outline(first).filter(|usual| others.iter().all(|view| outline(view).as_ref() == Some(usual)))?;
-        let found = outline(actual).filter(|found| *found != usual)?;
-        // A quote is not recognized if its value has needed escaping in this run.
-        if found.matches(PLACEHOLDER).count() < usual.matches(PLACEHOLDER).count() {
-            return None;
-        }
-        Some(different_text(id, path, found, usual))
-    });
-    symptoms.collect()
-}
-
-/// Returns the symptom of a text that differs, which is masked if it is the value of a Secret.
-pub(super) fn different_text(id: &Id, path: &str, found: String, usual: String) -> Symptom {
-    let show = |value: Value| Some(if is_secret_value(id, path) { mask(&value) } else { value }.to_string());
-    Symptom::Field { object: id.clone(), field: shown(path), actual: show(found.into()), expected: show(usual.into()) }
 }
 
 #[cfg(test)]
@@ -445,37 +366,6 @@ mod tests {
                 let baseline = Baseline::new(&[&state(value, 1), &state(value, 2)], None);
                 assert_eq!(baseline.differences(&state(other, 3)[0]).len(), expected, "{source} {copy} {other}");
             }
-        }
-    }
-
-    #[test]
-    fn a_password_is_replaced_unless_a_secret_that_is_in_use_keeps_it() {
-        // Each word is `NAME=PASSWORD` for a Secret, `job=PASSWORD`, or `uses=NAME` for a Deployment.
-        let state = |words: &str, seed: u8| {
-            let objects = words.split(' ').filter_map(|word| word.split_once('=')).map(|(name, value)| {
-                let value = value.replace('#', &format!("password{seed}"));
-                let mut object = match name {
-                    "job" => json!({"apiVersion": "batch/v1", "kind": "Job", "spec": {"args": value}}),
-                    "uses" => json!({"kind": "Deployment", "spec": {"secretName": value}}),
-                    _ => json!({"kind": "Secret", "data": {"key": BASE64_STANDARD.encode(value)}}),
-                };
-                object["metadata"] = json!({"name": name});
-                Arc::new(Rules::default().reduce(object).unwrap())
-            });
-            [Checkpoint { objects: objects.collect(), ..Checkpoint::default() }]
-        };
-        for (old, new, expected) in [
-            ("a=#1", "a=#2", 1),
-            ("a=#1", "a=#1,tls", 0),
-            ("a=#1", "", 0),
-            ("a=#1", "b=#2", 1),
-            ("a=#1", "b=#1", 0),
-            ("a=#1 uses=a", "a=#1 b=#2 uses=a", 0),
-            ("a=#1 uses=a", "a=#1 b=#2 uses=b", 1),
-            ("a=#1 job=#1", "a=#2 job=#1", 1),
-        ] {
-            let baseline = Baseline::new(&[&state(old, 1), &state(old, 2)], None);
-            assert_eq!(baseline.replaced(&state(old, 3)[0], &state(new, 3)[0], |_| false).len(), expected, "{new}");
         }
     }
 

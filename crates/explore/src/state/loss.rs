@@ -54,13 +54,7 @@ impl<'a> Losses<'a> {
                     self.after.created.iter().filter(|new| is_claim(new) && new.id.namespace == old.id.namespace);
                 claims.filter(|new| new.exact.shares(&old.exact, ".metadata.ownerReferences"))
             };
-            let has_data = |new: &Arc<Object>| {
-                new.exact.shares(&old.exact, ".spec.volumeName")
-                    || [".spec.dataSource.name", ".spec.dataSourceRef.name"]
-                        .iter()
-                        .any(|path| !new.text_at(path).is_empty() && !new.exact.shares(&old.exact, path))
-            };
-            successors().next().is_some() && !successors().any(has_data)
+            successors().next().is_some() && !successors().any(|new| new.may_inherit(old))
         };
         self.destroyed_claims().filter(is_replaced).map(|old| Symptom::Deleted { object: old.stable_id() }).collect()
     }
@@ -201,7 +195,7 @@ fn is_claim(object: &Object) -> bool {
     object.id.builtin_kind() == "PersistentVolumeClaim"
 }
 
-pub(super) fn is_secret_value(id: &Id, path: &str) -> bool {
+pub(crate) fn is_secret_value(id: &Id, path: &str) -> bool {
     id.builtin_kind() == "Secret" && is_within(path, ".data")
 }
 

@@ -3,6 +3,7 @@
 mod baseline;
 mod claims;
 mod copies;
+mod data;
 mod exact;
 mod generated;
 mod ignore;
@@ -19,10 +20,12 @@ mod symptom;
 mod variation;
 mod view;
 
-pub(crate) use baseline::{Baseline, Checkpoint};
+pub(crate) use baseline::{Baseline, Checkpoint, Version};
 pub(crate) use claims::mentions_volume;
+pub(crate) use data::DataFields;
+pub(crate) use exact::quotes;
 pub use ignore::Ignore;
-pub(crate) use loss::Losses;
+pub(crate) use loss::{Losses, is_secret_value};
 pub use object::Id;
 pub(crate) use object::{Change, Object, Rules, is_lock, is_volatile, items, text};
 pub(crate) use order::ORDER;
@@ -69,7 +72,7 @@ pub fn differing<'a, K: Ord, V: PartialEq>(
 }
 
 /// Returns whether a field is one in which an operator may record its progress.
-fn is_bookkeeping(path: &str) -> bool {
+pub(crate) fn is_bookkeeping(path: &str) -> bool {
     is_within(path, ".status") || is_within(path, ".metadata")
 }
 

@@ -3,6 +3,7 @@
 use super::exact::{certified_addresses, quotes};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 use memchr::memmem;
 use parking_lot::Mutex;
 use regex::bytes::Regex;
@@ -65,15 +66,10 @@ fn has_digest(text: &[u8], value: &[u8]) -> bool {
     let shas = [&SHA1_FOR_LEGACY_USE_ONLY, &SHA256, &SHA512].map(|algorithm| digest(algorithm, value));
     let md5 = md5::compute(value).0;
     shas.iter().map(AsRef::as_ref).chain([&md5[..]]).any(|sum: &[u8]| {
-        let hex = hex(&sum[..DIGEST_START / 2]);
+        let hex = HEXLOWER.encode(&sum[..DIGEST_START / 2]);
         let forms = [hex.to_uppercase(), hex, STANDARD.encode(&sum[..DIGEST_START * 3 / 4])];
         forms.iter().any(|form| memmem::find(text, form.as_bytes()).is_some())
     })
-}
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }
 
 fn verifies(hash: &[u8], password: &[u8]) -> bool {

@@ -3,9 +3,10 @@
 //! Such a field needs a proof that it is generated, or else it is a race. Its fixed words are still compared, and each
 //! generated part must resemble those of the references. [`super::copies`] checks what is derived from those parts.
 
-use super::generated::different_text;
-use super::object::uuids;
-use super::outline::{Outline, Slot, tokens};
+use super::exact::MIN_QUOTE;
+use super::loss::is_secret_value;
+use super::object::{mask, uuids};
+use super::outline::{Outline, PLACEHOLDER, Slot, tokens};
 use super::view::{View, shown};
 use super::{Id, Object, Readiness, Symptom, is_bookkeeping, is_within, text};
 use regex::Regex;
@@ -16,13 +17,14 @@ use std::sync::LazyLock;
 
 /// Matches the names and the prefixes of digests.
 static DIGEST: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    let names = r"(hash(ed)?|digest|checksum|sum|sha-?\d+|md5|bcrypt|pbkdf2|scram|verifier|htpasswd)([^a-z]|$|pass)";
+    let names =
+        r"(hash(ed)?|digest|revision|checksum|sum|sha-?\d+|md5|bcrypt|pbkdf2|scram|verifier|htpasswd)([^a-z]|$|pass)";
     Regex::new(&format!(r"(?i){names}|\$(\d[a-z]?|apr1|argon2[a-z]*)\$|\{{(s?sha\d*|crypt)\}}")).ok()
 });
 
 /// The views of the references after one step.
 #[derive(Clone, Copy)]
-pub(super) struct Variation<'a>(pub &'a [&'a View]);
+pub(super) struct Variation<'s, 'a>(pub &'s [&'a View]);
 
 /// A generated part of a field that is long enough to be recognized elsewhere, such as a password.
 pub(super) struct Part<'a> {
@@ -32,7 +34,7 @@ pub(super) struct Part<'a> {
     index: usize,
 }
 
-impl<'a> Variation<'a> {
+impl<'a> Variation<'_, 'a> {
     /// Finds the varying texts of a run that lack a fixed word, or a plausible generated value.
     pub fn malformed(self, actual: &View) -> Vec<Symptom> {
         let symptoms = self.fields().filter(|(_, path)| !is_bookkeeping(path)).filter_map(|(id, path)| {
@@ -129,7 +131,12 @@ impl Part<'_> {
 
     /// Returns its content in a run. It must never be shown.
     pub fn content(&self, view: &View) -> Option<String> {
-        self.outline.contents(&view.exact_text(self.id, self.path)?)?.into_iter().nth(self.index)
+        self.content_of(&view.exact_text(self.id, self.path)?)
+    }
+
+    /// Returns its content in one version of its field.
+    pub fn content_of(&self, text: &str) -> Option<String> {
+        self.outline.contents(text)?.into_iter().nth(self.index)
     }
 
     /// Returns whether its name or its format is that of a digest, which has no value of its own.
@@ -143,6 +150,36 @@ impl Part<'_> {
     pub fn is_mark(&self) -> bool {
         is_bookkeeping(self.path) || self.path.contains(".metadata.")
     }
+}
+
+/// Finds the strings that quote generated values of Secrets, and whose remaining text differs from that of all references.
+pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
+    let [first, others @ ..] = expected else { return Vec::new() };
+    let is_generated =
+        |&(id, path, _): &(&Id, &str, &Value)| others.iter().any(|view| view.get(id, path) != first.get(id, path));
+    let sources: Vec<_> = first.secret_values().filter(is_generated).collect();
+    let symptoms = actual.values().filter(is_generated).filter_map(|(id, path, _)| {
+        let outline = |view: &View| {
+            let whole = view.plaintext(id, path)?;
+            let quotes = sources.iter().filter_map(|(secret, key, _)| view.plaintext(secret, key));
+            let quotes = quotes.filter(|quote| quote.len() >= MIN_QUOTE && *quote != whole);
+            Some(quotes.fold(whole.to_owned(), |text, quote| text.replace(quote, PLACEHOLDER)))
+        };
+        let usual = outline(first).filter(|usual| others.iter().all(|view| outline(view).as_ref() == Some(usual)))?;
+        let found = outline(actual).filter(|found| *found != usual)?;
+        // A quote is not recognized if its value has needed escaping in this run.
+        if found.matches(PLACEHOLDER).count() < usual.matches(PLACEHOLDER).count() {
+            return None;
+        }
+        Some(different_text(id, path, found, usual))
+    });
+    symptoms.collect()
+}
+
+/// Returns the symptom of a text that differs, which is masked if it is the value of a Secret.
+fn different_text(id: &Id, path: &str, found: String, usual: String) -> Symptom {
+    let show = |value: Value| Some(if is_secret_value(id, path) { mask(&value) } else { value }.to_string());
+    Symptom::Field { object: id.clone(), field: shown(path), actual: show(found.into()), expected: show(usual.into()) }
 }
 
 /// Returns the words in the paths and the values of a state.

@@ -1,9 +1,8 @@
 //! The form of a checkpoint in which different runs can be compared.
 
-use super::exact::quotes;
+use super::exact::{printable, quotes};
 use super::loss::is_secret_value;
 use super::names::Names;
-use super::relation::hex;
 use super::{Checkpoint, Fields, Id, Object};
 use serde_json::Value;
 use std::borrow::Cow;
@@ -101,16 +100,12 @@ impl View {
 
     /// Returns the [`View::exact`] value as a text. A binary value is in hexadecimal.
     pub fn exact_text(&self, id: &Id, path: &str) -> Option<Cow<'_, str>> {
-        let bytes = self.exact(id, path)?;
-        Some(str::from_utf8(bytes).map_or_else(|_| hex(bytes).into(), Cow::from))
+        self.exact(id, path).map(printable)
     }
 
-    /// Returns whether one of the selected fields contains a value.
-    pub fn quotes(&self, value: &str, is_selected: impl Fn(&Id, &str) -> bool) -> bool {
-        let mut texts = self
-            .values()
-            .filter(|(id, path, _)| is_selected(id, path))
-            .filter_map(|(id, path, _)| self.exact_text(id, path));
+    /// Returns whether any field contains a value.
+    pub fn quotes(&self, value: &str) -> bool {
+        let mut texts = self.values().filter_map(|(id, path, _)| self.exact_text(id, path));
         texts.any(|text| quotes(text.as_bytes(), value.as_bytes()) == Some(true))
     }
 
