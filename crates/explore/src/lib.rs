@@ -4,7 +4,7 @@
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `evidence`, `priority`, `plan`, `run`, `judgement`, `custody`, `workloads`, `rig`, `invariant`, `inputs`, `generate`,
+//! `evidence`, `priority`, `plan`, `run`, `pool`, `judgement`, `custody`, `workloads`, `rig`, `invariant`, `inputs`, `generate`,
 //! `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`.
 //! This crate is internal.
 
@@ -19,6 +19,7 @@ mod invariant;
 mod judgement;
 mod perturbation;
 mod plan;
+mod pool;
 mod priority;
 mod project;
 mod reference;
@@ -41,8 +42,8 @@ pub use replay::Replay;
 pub use report::{Finding, Report};
 pub use rig::Environment;
 pub use scenario::{Scenario, Step, Timing};
-#[doc(hidden)]
-pub use search::investigate;
 pub use search::{Options, Scope, explore};
+#[doc(hidden)]
+pub use search::{Parallelism, investigate};
 #[doc(hidden)]
 pub use verdict::{Coverage, Doubt, Limit, Outcome, Verdict};

@@ -8,6 +8,7 @@ use crate::error::{LostElection, OutOfTime};
 use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
+use crate::pool::Meter;
 use crate::rig::{
     self, Activity, Certificate, Cluster, Endpoint, Environment, Line, LogWatch, Process, Rejection, StepError,
     Template, Topic, User, Watches,
@@ -57,6 +58,7 @@ pub(crate) struct Runner<'a> {
     /// The time at which every run ends, if there is one.
     pub deadline: Mutex<Option<Instant>>,
     pub runs: AtomicUsize,
+    pub meter: Meter,
 }
 
 /// The prediction from earlier runs. With it, a step ends as soon as the expected state is reached.
@@ -177,6 +179,7 @@ impl Runner<'_> {
         hold: Hold,
     ) -> Result<Recording, Error> {
         self.check_end()?;
+        let _running = self.meter.start();
         let directory = tempfile::tempdir_in(&self.environment.directory)?;
         let number = self.runs.fetch_add(1, Ordering::Relaxed);
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
@@ -654,6 +657,7 @@ impl Run<'_> {
         let used = loads.iter().map(|load| load.used).sum::<Duration>().min(TICK);
         // Computing counts a little, so that an operator that spins still becomes quiet.
         let (elapsed, quiet) = if loads.iter().any(|load| load.is_busy) { (used, used / 10) } else { (TICK, TICK) };
+        self.runner.meter.note_wait(quiet);
         let (mut state, clock) = (self.cluster.interceptor.state(), &mut self.clock);
         state.journal.catch_up().map_err(|error| Error::Rig(error.into()))?;
         if let Some(violation) = state.journal.monitor.violation.clone() {

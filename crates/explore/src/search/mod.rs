@@ -10,6 +10,7 @@ use crate::inputs;
 use crate::invariant::Invariant;
 use crate::perturbation::{Fault, Perturbation};
 use crate::plan::plan;
+use crate::pool::{self, Meter};
 use crate::priority::{self, Planned};
 use crate::project::{self, Project};
 use crate::reference::{self, Reference, stuck_deletions};
@@ -22,7 +23,7 @@ use crate::verdict::{Extras, shortfall};
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
 use history::History;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -35,8 +36,6 @@ const REFERENCES: usize = 3;
 const ATTEMPTS: usize = 2;
 /// How often a replay tries a restart. Two items keep their order in all of them once in 256 times.
 const RESTARTS: usize = 8;
-/// A run's thread also runs its server, which needs room for deeply nested objects.
-const STACK: usize = 16 << 20;
 
 /// The extent of an exploration.
 pub struct Options<'a> {
@@ -63,10 +62,19 @@ pub enum Scope<'a> {
     Replay(&'a Replay),
 }
 
+/// How the number of parallel runs follows from [`Options::jobs`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Parallelism {
+    /// It is that number.
+    Fixed,
+    /// It grows beyond that number while the machine has room.
+    Elastic,
+}
+
 /// Explores a scenario. After an interruption, the report has the findings so far.
 pub fn explore(environment: &Environment, scenario: &Scenario, options: &Options<'_>) -> Result<Report, Error> {
     let checks = if let Scope::Replay(replay) = options.scope { replay.checks.clone() } else { Checks::default() };
-    Ok(investigate(environment, scenario, &checks, options)?.report)
+    Ok(investigate(environment, scenario, &checks, options, Parallelism::Fixed)?.report)
 }
 
 /// Explores a scenario with further checks. After an interruption, the outcome has the findings so far.
@@ -75,6 +83,7 @@ pub fn investigate(
     scenario: &Scenario,
     checks: &Checks,
     options: &Options<'_>,
+    parallelism: Parallelism,
 ) -> Result<Outcome, Error> {
     let started = Instant::now();
     let invariants = checks.invariants.iter().map(|text| Invariant::compile(text)).collect::<Result<_, _>>()?;
@@ -148,6 +157,7 @@ pub fn investigate(
         is_interrupted: options.is_interrupted,
         deadline: Mutex::new(started.checked_add(options.time)),
         runs: AtomicUsize::new(0),
+        meter: Meter::default(),
     };
     let jobs = AtomicUsize::new(options.jobs);
     let further_samples =
@@ -160,6 +170,7 @@ pub fn investigate(
         further_samples,
         controlled_kinds,
         jobs,
+        parallelism,
         started,
         extras: Mutex::default(),
         unfinished: AtomicUsize::new(0),
@@ -187,6 +198,7 @@ struct Search<'a> {
     /// The kinds for which a project declares a controller.
     controlled_kinds: BTreeSet<String>,
     jobs: AtomicUsize,
+    parallelism: Parallelism,
     started: Instant,
     extras: Mutex<Extras>,
     /// The number of perturbations that the deadline has stopped.
@@ -300,15 +312,11 @@ impl Search<'_> {
         given: &Reference,
         is_wanted: impl Fn(&Sequence) -> bool + Sync,
     ) -> Result<Vec<Reference>, Error> {
-        let mut references = Vec::new();
         // The runs of one reference are parallel already.
-        for batch in sequences.chunks((self.jobs() / REFERENCES).max(1)) {
-            let recorded = self.in_parallel(batch, |sequence| {
-                if is_wanted(sequence) { self.reference(sequence.clone(), Some(given)) } else { Ok(None) }
-            })?;
-            references.extend(recorded.into_iter().flatten());
-        }
-        Ok(references)
+        let recorded = pool::map(sequences, (self.jobs() / REFERENCES).max(1), self.room(), |sequence| {
+            if is_wanted(sequence) { self.reference(sequence.clone(), Some(given)) } else { Ok(None) }
+        })?;
+        Ok(recorded.into_iter().flatten().collect())
     }
 
     /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
@@ -605,19 +613,12 @@ impl Search<'_> {
         items: &[T],
         work: impl Fn(&T) -> Result<R, Error> + Sync,
     ) -> Result<Vec<R>, Error> {
-        let (next, results) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
-        let worker = || {
-            let indexes = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-            for (index, item) in indexes.map_while(|index| Some((index, items.get(index)?))) {
-                let result = work(item).inspect_err(|_| next.store(items.len(), Ordering::Relaxed));
-                results.lock().insert(index, result);
-            }
-        };
-        thread::scope(|scope| {
-            (0..self.jobs().min(items.len()))
-                .try_for_each(|_| thread::Builder::new().stack_size(STACK).spawn_scoped(scope, worker).map(drop))
-        })?;
-        results.into_inner().into_values().collect()
+        pool::map(items, self.jobs(), self.room(), work)
+    }
+
+    /// Returns the test for whether a further run fits, if runs may be added.
+    fn room(&self) -> Option<impl Fn() -> bool> {
+        (self.parallelism == Parallelism::Elastic && self.jobs() > 1).then_some(|| self.runner.meter.has_room())
     }
 
     /// Returns a replay of some steps, without the oracles that add steps or clusters.

@@ -7,8 +7,8 @@ use crate::server::pki::{self, Pki};
 use crate::terminal::{Progress, note};
 use ::explore::state::Ignore;
 use ::explore::{
-    Checks, Environment, ExtraFault, Limit, Options, Oracle, Outcome, Replay, Report, Scenario, Scope, Step, Timing,
-    Verdict, parse_name,
+    Checks, Environment, ExtraFault, Limit, Options, Oracle, Outcome, Parallelism, Replay, Report, Scenario, Scope,
+    Step, Timing, Verdict, parse_name,
 };
 use apiserver::http::{Tls, TlsFiles, server_config};
 use object::duration::positive;
@@ -113,7 +113,7 @@ pub struct Args {
     #[arg(long, value_name = "TIME", value_parser = positive)]
     time: Option<Duration>,
 
-    /// Number of parallel runs [default: six per core, up to 16]
+    /// Number of parallel runs [default: six per core, up to 16; with oracles, up to three times as many while the machine has room]
     #[arg(short, long, value_name = "NUMBER")]
     jobs: Option<NonZeroUsize>,
 
@@ -186,7 +186,9 @@ fn explore(args: &Args) -> Result<Verdict, Failure> {
         progress: &|report: &Report| show(&output::progress(report)),
     };
     show("undisturbed runs");
-    let outcome = ::explore::investigate(&environment(directory.path())?, &scenario, &checks, &options)?;
+    let is_fixed = args.jobs.is_some() || checks.oracles.is_empty();
+    let parallelism = if is_fixed { Parallelism::Fixed } else { Parallelism::Elastic };
+    let outcome = ::explore::investigate(&environment(directory.path())?, &scenario, &checks, &options, parallelism)?;
     drop(progress);
     if let Err(error) = output::publish(&outcome, &args.output_dir, args.output) {
         note!("stanchion: {error}");
