@@ -204,17 +204,21 @@ fn may_concern(state: &Checkpoint, cause: &Id, object: &Id) -> bool {
     families.is_empty() || families.iter().any(|family| has(family, object))
 }
 
+/// Returns whether a claim is smaller than in a new cluster, although it can be expanded. No claim can shrink.
+fn is_unexpanded(difference: &Symptom, state: &Checkpoint) -> bool {
+    let Symptom::Field { object, field, actual: Some(actual), expected: Some(expected) } = difference else {
+        return false;
+    };
+    let size = |text: &str| Quantity::parse(text.trim_matches('"')).ok();
+    field == "spec.resources.requests.storage" && state.can_expand(object) && size(actual) < size(expected)
+}
+
 /// Returns whether a correct operator can cause a difference. `reports_problem` is set if the custom resource of its
 /// object is worse off than in a new cluster, or has a report about a volume.
 fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, reports_problem: bool) -> bool {
     match difference {
-        // An operator has to expand a claim, or to report that it does not. No claim can shrink.
-        Symptom::Field { object, field, actual: Some(actual), expected: Some(expected) }
-            if field == "spec.resources.requests.storage" && state.can_expand(object) =>
-        {
-            let size = |text: &str| Quantity::parse(text.trim_matches('"')).ok();
-            reports_problem || size(actual) >= size(expected)
-        }
+        // An operator has to expand a claim, or to report that it does not.
+        _ if is_unexpanded(difference, state) => reports_problem,
         // An edit may ask for new credentials.
         Symptom::Deleted { object } => is_edit && object.builtin_kind() == "Secret",
         // A deleted claim remains for as long as a Pod uses it.
@@ -265,15 +269,17 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
     }
 }
 
-/// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job that has not
-/// run for the new manifests, Pods of an earlier template, a phase that has not returned to readiness, or a status that has never
-/// changed.
+/// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job
+/// that has not run for the new manifests, a claim that has not grown, Pods of an earlier template, a phase that has not
+/// returned to readiness, or a status that has never changed.
 pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
     // A Job that no new cluster runs, such as an upgrade, may stand in for one that only a new cluster does.
     let mut extras = all.iter().filter_map(Symptom::surplus).filter(|(id, _)| id.builtin_kind() == "Job");
     let runs_job = extras.any(|(job, _)| after.created.iter().any(|new| job.stands_for(&new.id)));
     match (object.builtin_kind(), difference) {
+        // A status that merely mentions a volume may also claim that it has grown.
+        _ if is_unexpanded(difference, after) => after.volume_warnings.is_empty() && !all.iter().any(is_setback),
         ("Job", Symptom::Count { actual, expected, .. }) => actual < expected && !runs_job,
         ("Job", Symptom::Field { field, .. } | Symptom::Mismatch { field, .. }) => {
             is_within(field, "spec") && !runs_job
@@ -382,12 +388,12 @@ mod tests {
             expected: expected.map(|value| format!("{value:?}")),
         };
         let resource = &steps("a1")[0].manifests[0].id;
-        for (condition, actual, expected, has_event, wrong) in [
-            ("Ready", "False", Some("True"), false, 0),
-            ("StorageInSync", "False", Some("True"), false, 0),
-            ("ResizeUnsupported", "True", None, false, 0),
-            ("Updated", "True", None, false, 1),
-            ("Updated", "True", None, true, 0),
+        for (condition, actual, expected, has_event, wrong, is_doubtful) in [
+            ("Ready", "False", Some("True"), false, 0, false),
+            ("StorageInSync", "False", Some("True"), false, 0, true),
+            ("VolumeResized", "True", None, false, 0, true),
+            ("Updated", "True", None, false, 1, true),
+            ("Updated", "True", None, true, 0, false),
         ] {
             let state = Checkpoint {
                 objects: [claim, class].map(|yaml| reduce(yaml).into()).into(),
@@ -398,8 +404,10 @@ mod tests {
                 difference(&state.objects[0].id, "spec.resources.requests.storage", "1Gi", Some("2Gi")),
                 difference(resource, &format!("status.conditions.{condition}"), actual, expected),
             ];
-            let found = super::classify(&steps("a1 a2"), &state, differences).wrong;
+            let found = super::classify(&steps("a1 a2"), &state, differences.clone()).wrong;
             assert_eq!(found.len(), wrong, "{condition} {has_event}");
+            let states = [state.clone(), state];
+            assert_eq!(may_be_omitted(&differences[0], &differences, &states), is_doubtful, "{condition}");
         }
     }
 

@@ -338,7 +338,7 @@ fn may_be_chance(symptom: &Symptom, actual: &View, expected: &[&View]) -> bool {
     match symptom {
         Symptom::Mismatch { other, .. } => other.builtin_kind() != "Secret",
         Symptom::Field { actual: value, .. } if value.as_deref() != Some("\"\"") => {
-            let found = [Variation(expected).malformed(actual), Variation(expected).other_uuids(actual)].concat();
+            let found = [Variation(expected).malformed(actual), Variation(expected).other_constants(actual)].concat();
             found.contains(symptom) && !misrendered(actual, expected).contains(symptom)
         }
         _ => false,
@@ -353,7 +353,7 @@ fn compare_states(actual: &View, expected: &[&View]) -> Vec<Symptom> {
             symptoms.push(symptom);
         }
     }
-    symptoms.extend(Variation(expected).other_uuids(actual));
+    symptoms.extend(Variation(expected).other_constants(actual));
     symptoms.extend(Links::learn(expected).broken(actual));
     for (object, count, expected) in outliers(actual, expected, |view| &view.counts) {
         symptoms.push(match actual.get(&object, Object::DELETION).and(actual.get(&object, ".metadata.finalizers")) {
@@ -435,7 +435,7 @@ mod tests {
     fn only_what_the_references_agree_on_is_required() {
         for (reference, actual, expected) in [
             ("> Secret/db-#=# Db/a=db-#", "> Secret/db-#=# Db/a=db-#", ""),
-            ("> Db/a=2020-01-01T00:00:00Z Event/a", "> Db/a=2021-01-01T00:00:00Z", ""),
+            ("> Db/a=2020-01-01T00:00:00Z Event/a", "> Db/a=2020-01-01T00:09:00Z", ""),
             ("> Secret/db-#", "> Secret/db-# Secret/db-x", "Secret db-* exists twice instead of once"),
             ("> Secret/db-#", "> Secret/db-# +Secret/db-x -Secret/db-x", ""),
             (
@@ -531,6 +531,15 @@ mod tests {
         let [one, two] = [1, 2].map(|digit| format!("> Db/a=0000000{digit}-0000-5000-8000-000000000000"));
         assert!(judge(&one, None, &two).starts_with("Db a has data.key: \"00000002-"));
         assert_eq!(judge(&one, Some(&two), &two.replace('2', "3")), "");
+    }
+
+    #[test]
+    fn a_time_is_compared_roughly_if_the_references_agree_on_it() {
+        let at = |time: &str| format!("> Db/a={time}");
+        let [one, two] = ["2099-01-01T00:00:00Z", "2099-01-02T00:00:00Z"].map(at);
+        assert!(judge(&one, None, &two).starts_with("Db a has data.key: \"2099-01-02"));
+        assert_eq!(judge(&one, Some(&two), &at("2099-01-03T00:00:00Z")), "");
+        assert_eq!(judge(&one, None, &at("2099-01-01T03:00:00Z")), "");
     }
 
     #[test]

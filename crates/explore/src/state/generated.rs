@@ -304,7 +304,7 @@ mod tests {
         for (reference, expected) in [
             ("pod=#1 > pod=#2", "Deployment:spec.template.value"),
             // Two steps can fall within one second.
-            ("pod=2020-01-01T00:00:00Z > pod=2021-01-01T00:00:00Z", ""),
+            ("pod=2020-01-01T00:00:00Z > pod=2020-01-01T00:00:01Z", ""),
             ("pod=# > pod=#", ""),
             ("#1=#1 > #2=#2", ""),
         ] {

@@ -396,6 +396,11 @@ pub(super) fn uuids(text: &str) -> Vec<&str> {
     UUID.iter().flat_map(|uuid| uuid.find_iter(text)).map(|found| found.as_str()).collect()
 }
 
+/// Returns the UUIDs and the times in a text.
+pub(super) fn volatile_parts(text: &str) -> Vec<&str> {
+    VOLATILE.iter().flat_map(|volatile| volatile.find_iter(text)).map(|found| found.as_str()).collect()
+}
+
 /// Returns whether a text contains a UID or a time.
 pub(crate) fn is_volatile(text: &str) -> bool {
     VOLATILE.as_ref().is_some_and(|volatile| volatile.is_match(text))

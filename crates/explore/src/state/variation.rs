@@ -5,15 +5,20 @@
 
 use super::exact::MIN_QUOTE;
 use super::loss::is_secret_value;
-use super::object::{mask, uuids};
+use super::object::{mask, uuids, volatile_parts};
 use super::outline::{Outline, PLACEHOLDER, Slot, tokens};
 use super::view::{View, shown};
 use super::{Id, Object, Readiness, Symptom, is_bookkeeping, is_within, text};
+use jiff::SignedDuration;
+use jiff::civil::DateTime;
 use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::LazyLock;
+
+/// The difference up to which two times may only show when their runs took place.
+const MAX_DRIFT: SignedDuration = SignedDuration::from_hours(12);
 
 /// Matches the names and the prefixes of digests.
 static DIGEST: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -50,21 +55,20 @@ impl<'a> Variation<'_, 'a> {
         symptoms.collect()
     }
 
-    /// Finds the UUIDs that differ from one that is the same in every reference, as one that is derived from a name is.
-    pub fn other_uuids(self, actual: &View) -> Vec<Symptom> {
+    /// Finds the UUIDs and times that differ from one on which the references agree, as they do if it is derived from the
+    /// manifests.
+    pub fn other_constants(self, actual: &View) -> Vec<Symptom> {
         let [first, _, ..] = self.0 else { return Vec::new() };
-        let symptoms = first.values().filter(|(id, path, value)| actual.get(id, path) == Some(value)).filter_map(
-            |(id, path, value)| {
-                let in_view = |view: &View| Some(uuids(&view.exact_text(id, path)?).join(" "));
-                let is_masked = text(value) == Object::VOLATILE || text(value).contains('*');
-                let usual = is_masked.then(|| in_view(first))?.filter(|_| !is_within(path, ".status"))?;
-                let found = in_view(actual).filter(|found| *found != usual)?;
-                self.0
-                    .iter()
-                    .all(|view| in_view(view).as_ref() == Some(&usual))
-                    .then(|| different_text(id, path, found, usual))
-            },
-        );
+        let masked = first.values().filter(|(id, path, value)| {
+            let is_masked = text(value) == Object::VOLATILE || text(value).contains('*');
+            is_masked && !is_within(path, ".status") && actual.get(id, path) == Some(value)
+        });
+        let symptoms = masked.filter_map(|(id, path, _)| {
+            let in_view = |view: &View| Some(volatile_parts(&view.exact_text(id, path)?).join(", "));
+            let (usual, found) = (in_view(first)?, in_view(actual)?);
+            let is_constant = self.0.iter().all(|view| in_view(view).is_some_and(|other| agree(&other, &usual)));
+            (is_constant && !agree(&found, &usual)).then(|| different_text(id, path, found, usual))
+        });
         symptoms.collect()
     }
 
@@ -180,6 +184,16 @@ pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
 fn different_text(id: &Id, path: &str, found: String, usual: String) -> Symptom {
     let show = |value: Value| Some(if is_secret_value(id, path) { mask(&value) } else { value }.to_string());
     Symptom::Field { object: id.clone(), field: shown(path), actual: show(found.into()), expected: show(usual.into()) }
+}
+
+/// Returns whether two texts have the same UUIDs, and times that differ by no more than an exploration can last.
+fn agree(first: &str, second: &str) -> bool {
+    let times = |text: &str| {
+        let starts = volatile_parts(text).into_iter().filter_map(|time| time.get(.."YYYY-MM-DD hh:mm:ss".len()));
+        Vec::from_iter(starts.filter_map(|time| time.parse::<DateTime>().ok()))
+    };
+    let is_near = |(first, second): (DateTime, DateTime)| first.duration_since(second).abs() <= MAX_DRIFT;
+    uuids(first) == uuids(second) && times(first).into_iter().zip(times(second)).all(is_near)
 }
 
 /// Returns the words in the paths and the values of a state.
