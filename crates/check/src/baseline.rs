@@ -1,6 +1,6 @@
 //! Separates the findings that a change introduces from those that the previous revision has too.
 
-use crate::finding::{Cause, Finding, Severity};
+use crate::finding::{Finding, Severity};
 use crate::inventory::pairing::Pairing;
 use crate::proof::Judgement;
 use crate::review::Review;
@@ -26,9 +26,9 @@ pub(crate) fn excuse_objects(
         let is_same = entry.manifest.value == old.entries[previous].manifest.value;
         let is_edited = !is_same || renderings.is_affected(entry);
         if is_same {
-            diagnostics.retain(|(diagnostic, _)| diagnostic.cause != Cause::Update);
+            diagnostics.retain(|(diagnostic, _)| !diagnostic.cause.needs_update());
         }
-        for (diagnostic, judgement) in diagnostics.iter_mut().filter(|(it, _)| it.cause != Cause::Update) {
+        for (diagnostic, judgement) in diagnostics.iter_mut().filter(|(it, _)| !it.cause.needs_update()) {
             let is_old = before[previous].iter().any(|(it, known)| {
                 it == diagnostic && judgement.severity.at_most(known.severity) == judgement.severity
             });

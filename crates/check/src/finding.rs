@@ -64,6 +64,8 @@ pub(crate) enum Cause {
     Reference,
     /// It concerns the difference from the previous version.
     Update,
+    /// The object was validated as a new one, although it has a previous version.
+    UncheckedUpdate,
     /// The update is rejected, and the object is created again.
     Recreated,
     /// The server rejects the update, but not for a fault that the object has by itself.
@@ -73,6 +75,11 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
+    /// Returns whether it cannot precede the change, because an unchanged object is not updated.
+    pub fn needs_update(self) -> bool {
+        matches!(self, Cause::Update | Cause::UncheckedUpdate)
+    }
+
     pub fn is_unknown_field(self) -> bool {
         matches!(self, Cause::UnknownField | Cause::UndeclaredField | Cause::UnlistedField | Cause::FieldOfOtherVersion)
     }

@@ -80,6 +80,12 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
         let verdict = installed.get(&index).filter(is_settled).cloned();
         run.complete(object, request, verdict.unwrap_or_else(|| run.submit(object, request, Mode::DryRun)), rendering)
     });
+    // This changes the stored objects, so it follows all dry runs.
+    for (found, &(object, request)) in diagnostics.iter_mut().zip(&job.objects).filter(|_| job.is_review) {
+        if found.iter().all(|diagnostic| diagnostic.severity != Severity::Error) {
+            found.extend(run.repeat_update(object, request));
+        }
+    }
     let mut of_context = vec![Vec::new(); job.context.len()];
     for ((position, _), index) in context.iter().zip(job.objects.len()..) {
         of_context[*position].extend(installed.get(&index).and_then(not_installed));
@@ -187,14 +193,15 @@ impl<'a> Run<'a> {
         Stage::of(object, &self.parameters)
     }
 
-    /// Stores the previous versions of `objects`, under the previous CRDs. Previous policies do not apply.
+    /// Stores the previous versions of `objects`, under the previous CRDs. Previous policies and LimitRanges do not
+    /// apply, because an object can be older than they are.
     fn deploy_previous(&mut self, old: &[&'a Value], objects: &[(&'a Value, Request)]) {
         if old.is_empty() {
             return;
         }
         let sandbox = self.sandbox;
         let mut ports = node_ports::Unused::new(old.iter().copied().chain(objects.iter().map(|(object, _)| *object)));
-        for stage in [Stage::Crd, Stage::Cluster, Stage::Configuration, Stage::Independent] {
+        for stage in [Stage::Crd, Stage::Cluster, Stage::Independent, Stage::Configuration] {
             let current: Vec<_> = objects.iter().copied().filter(|(object, _)| self.stage(object) == stage).collect();
             let successors: HashMap<_, _> =
                 current.iter().filter_map(|it| Some((upgrade::identity(sandbox, it.0)?, *it))).collect();
@@ -318,7 +325,7 @@ impl<'a> Run<'a> {
         let mut verdict = self.send(resource, object, None, method, mode);
         let message = format!("not checked as an update: {obstacle}");
         let severity = if request.update == Update::Accepted { Severity::Note } else { Severity::Warning };
-        verdict.diagnostics.push(Diagnostic::new(severity, "", message).caused_by(Cause::Update));
+        verdict.diagnostics.push(Diagnostic::new(severity, "", message).caused_by(Cause::UncheckedUpdate));
         verdict
     }
 
@@ -331,11 +338,6 @@ impl<'a> Run<'a> {
         };
         let mut verdict = self.send(resource, object, Some(old), method, mode);
         verdict.diagnostics.iter_mut().for_each(|diagnostic| upgrade::name_changes(diagnostic, old, object));
-        if self.is_review && verdict.error().is_none() {
-            let errors = self.errors_of_next_update(resource, old, object);
-            verdict.is_invalid = !errors.is_empty();
-            verdict.diagnostics.extend(errors);
-        }
         let recreates = request.update == Update::Accepted || request.update == Update::Force && verdict.is_invalid;
         let Some(rejection) = verdict.error().cloned() else {
             if let Some(field) = upgrade::unproven_binding(old, object, self.has_default_class) {
@@ -381,17 +383,24 @@ impl<'a> Run<'a> {
         verdict
     }
 
-    /// Returns the errors that an accepted update leaves for the following ones. When the type of a Service changes, the
-    /// server drops the fields of the previous type, but only once.
-    fn errors_of_next_update(&self, resource: &Resource, old: &Value, new: &Value) -> Vec<Diagnostic> {
-        if type_of(new) != ("", "v1", "Service") || old.at(&["spec", "type"]) == new.at(&["spec", "type"]) {
+    /// Stores an accepted update, and returns the faults of sending the object again. The server can drop a field in the
+    /// first update only, as it does with those of a Service's previous type.
+    fn repeat_update(&self, object: &'a Value, request: Request) -> Vec<Diagnostic> {
+        let is_edited = matches!(self.previous_of(object), Some(Ok(old)) if *old != object);
+        if !is_edited || self.stage(object) != Stage::Independent {
             return Vec::new();
         }
-        let mut errors = self.sandbox.create(resource, new, Mode::DryRun).diagnostics;
-        // The stored version holds the addresses and the ports.
-        errors.retain(|it| it.severity == Severity::Error && !it.message.contains("already allocated"));
-        errors.iter_mut().for_each(|it| it.message += "; the first update drops the field, but the next one fails");
-        errors
+        let stored = || self.sandbox.get(&*self.sandbox.resource(object)?, object);
+        let before = stored();
+        self.submit(object, request, Mode::Store);
+        // An update with unknown values, or one that recreates the object, is not stored.
+        if stored() == before {
+            return Vec::new();
+        }
+        let mut faults = self.validate_unknown(object, Some(&Ok(object)), request, Mode::DryRun).diagnostics;
+        faults.retain(|it| it.severity == Severity::Error || it.cause == Cause::Recreated);
+        faults.iter_mut().for_each(|it| it.message += "; the first update succeeds, but the next one fails");
+        faults
     }
 
     fn send(&self, resource: &Resource, object: &Value, old: Option<&Value>, method: Method, mode: Mode) -> Verdict {

@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 14] = [
+const CAUSES: [Cause; 15] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -27,6 +27,7 @@ const CAUSES: [Cause; 14] = [
     Cause::RejectedTemplate,
     Cause::Reference,
     Cause::Update,
+    Cause::UncheckedUpdate,
     Cause::Recreated,
     Cause::RejectedUpdate,
     Cause::UnknownUpdate,

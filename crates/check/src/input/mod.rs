@@ -58,8 +58,8 @@ pub struct Manifest {
     pub(crate) ends_with_revision: bool,
     /// Whether it is a Secret whose chart generates other values in each rendering. It is set only for a review.
     pub(crate) has_generated_data: bool,
-    /// Set if no upgrade can keep those values, because the chart cannot read the cluster. It identifies the release's inputs.
-    pub(crate) regenerated_from: Option<String>,
+    /// Whether each upgrade or sync of its release is known to replace those values.
+    pub(crate) is_regenerated: bool,
     /// Whether it is a Namespace that Argo CD applies for `managedNamespaceMetadata`, and never deletes.
     pub(crate) is_untracked: bool,
     /// Its chart renders it only if the cluster has some of these APIs, which the repository does not show.
@@ -175,7 +175,7 @@ impl Manifest {
             is_chart_crd: false,
             ends_with_revision: false,
             has_generated_data: false,
-            regenerated_from: None,
+            is_regenerated: false,
             is_untracked: false,
             assumed_apis: Vec::new(),
             helm_output: None,

@@ -84,6 +84,8 @@ pub(crate) struct Deployer {
     pub interim: Interim,
     /// The `Chart.yaml` of a HelmRelease or a root, if that is available in a review.
     pub chart: Option<Value>,
+    /// In a review, a digest of the inputs of each chart whose objects differ between two renderings.
+    pub random_inputs: BTreeSet<String>,
     /// How Flux packages that chart, if it is local.
     pub packaging: Option<Packaging>,
     /// An ApplicationSet generates it for the clusters that match any of these.

@@ -49,7 +49,7 @@ pub struct Inventory {
     pub(crate) deployers: Vec<Arc<Deployer>>,
     /// The deployers that only the previous revision has. They are listed only for a review.
     pub(crate) removed: Vec<Removed>,
-    /// The objects that are not validated because of their kind. They are still deployed, so they are reviewed and masked.
+    /// The objects that are not validated because of their kind or their file. They are still deployed, so they are reviewed and masked.
     pub(crate) skipped: Vec<Manifest>,
     /// The Secrets that builds have read, whether or not they are deployed.
     pub(crate) secrets: Vec<Value>,
@@ -116,13 +116,18 @@ impl Inventory {
 /// One object as one deployer applies it. An object that several clusters share has an entry for each.
 #[derive(Clone, Copy)]
 pub(crate) struct Entry<'a> {
-    /// The position in [`Input::manifests`], or a later one if its kind is skipped.
+    /// The position in [`Input::manifests`], or a later one if it is skipped.
     pub index: usize,
     pub manifest: &'a Manifest,
     pub deployer: &'a Deployer,
 }
 
 impl Entry<'_> {
+    /// Returns whether it is a Secret with generated values that outlast a rollout.
+    pub fn has_password(&self) -> bool {
+        self.manifest.has_generated_data && !self.deployer.runs_as_hook(&self.manifest.value)
+    }
+
     /// Returns `Some` if the object stands for a `helm upgrade` that the user runs. A known deployer takes precedence.
     pub fn helm_output(&self) -> Option<HelmOutput> {
         self.manifest.helm_output.filter(|_| self.deployer.tool == Tool::User)

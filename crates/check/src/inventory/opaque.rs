@@ -28,14 +28,12 @@ pub(crate) enum Opaque {
     Upgrade,
     /// The objects are those for the assumed version, without the custom APIs that the chart tests. Otherwise some may be absent.
     Apis,
-    /// The chart reads the cluster, and may omit a claim or generate a password again in any upgrade.
+    /// The chart reads objects that its release lacks, and may omit data or generate a password again in any upgrade.
     LookupOfData,
     /// The objects are known, but another version of the chart can treat an unknown value differently.
     Variables,
     /// The objects are those for an empty cluster, but the chart reads the real one.
     Lookup,
-    /// The user has excluded some of its files, and so their edits.
-    Excluded,
     /// The objects are known, but the clusters that get them are not.
     Clusters,
 }
@@ -63,12 +61,11 @@ impl Opaque {
             Opaque::Transformer => "a build whose patches and transformers are unknown",
             Opaque::Field => "a deployer with a field whose effect is unknown",
             Opaque::Lookup => "a chart that reads the cluster with `lookup`",
-            Opaque::LookupOfData => "a chart whose claims or generated passwords may depend on `lookup`",
+            Opaque::LookupOfData => "a chart whose data or generated passwords may depend on `lookup`",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
             Opaque::Apis => "a chart whose objects depend on the cluster's version, or on APIs that it may have",
             Opaque::Variables => "a chart that was rendered with placeholders for unknown values",
-            Opaque::Excluded => "files that --exclude leaves out",
             Opaque::Clusters => "the clusters that a generator selects",
         }
     }

@@ -78,6 +78,7 @@ impl<'a> Pairing<'a> {
                 let shared_path = shared_suffix(before.manifest.file(), entry.manifest.file());
                 (
                     before.deployer.name == entry.deployer.name,
+                    before.deployer.lasting_name() == entry.deployer.lasting_name(),
                     before.manifest.value == entry.manifest.value,
                     shared_path,
                 )

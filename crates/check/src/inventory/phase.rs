@@ -3,7 +3,7 @@
 use super::pairing::{Pairing, Revision};
 use super::{Deployer, Entry, Site, Tool, identity};
 use crate::input::Manifest;
-use crate::review::loss::is_data;
+use crate::review::loss::is_at_stake;
 use object::json;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -43,7 +43,9 @@ fn excluded<'a>(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> [HashS
     let previous = releases(old, |deployer| pairing.site(deployer));
     let current = releases(new, |deployer| &deployer.site);
     let is_unchanged = |before: &Release, after: &Release| {
-        !before.deployer.is_upgraded_to(after.deployer) && before.content(old) == after.content(new)
+        // Random values differ even between two renderings of the same inputs.
+        let is_random = !after.deployer.random_inputs.is_empty();
+        !before.deployer.is_upgraded_to(after.deployer) && (is_random || before.content(old) == after.content(new))
     };
     let mut of_previous = HashSet::new();
     for (key, before) in &previous {
@@ -60,7 +62,8 @@ fn excluded<'a>(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> [HashS
             .map(|position| identity(object(position), namespace))
             .collect();
         let is_gone = |position: &usize| {
-            !is_data(object(*position)) || upgraded.contains(&identity(object(*position), namespace))
+            !is_at_stake(object(*position)) && !old.entries[*position].has_password()
+                || upgraded.contains(&identity(object(*position), namespace))
         };
         of_previous.extend(before.only_in(Phase::Install, old).into_iter().filter(is_gone));
     }

@@ -20,11 +20,12 @@ impl Deployer {
         self.tool == Tool::Helm || self.chart.is_some()
     }
 
-    /// Returns whether Helm upgrades this release to `new` even if all of its objects stay the same.
+    /// Returns whether a chart of this deployer is rendered again for `new`, even if all of its objects stay the same.
     pub fn is_upgraded_to(&self, new: &Deployer) -> bool {
         let is_edited = |key: &&str| self.object.at(&["spec", key]) != new.object.at(&["spec", key]);
-        let inputs = ["chart", "chartRef", "postRenderers", "values", "valuesFrom"];
-        new.is_release() && (self.chart_version() != new.chart_version() || inputs.iter().any(is_edited))
+        let inputs = ["chart", "chartRef", "commonMetadata", "postRenderers", "values", "valuesFrom"];
+        self.random_inputs != new.random_inputs
+            || new.is_release() && (self.chart_version() != new.chart_version() || inputs.iter().any(is_edited))
     }
 
     /// Returns whether Flux uninstalls the release of a HelmRelease when that becomes `new`.

@@ -49,6 +49,8 @@ pub(super) struct Build {
     pub copied_files: HashSet<PathBuf>,
     /// The Secrets whose values the objects may have copied.
     pub secrets: Vec<Value>,
+    /// A digest of the inputs of each chart that generates random values.
+    pub random_inputs: BTreeSet<String>,
 }
 
 /// The file, the line, the object's name and the message.
@@ -139,6 +141,7 @@ impl Build {
         self.charts.extend(other.charts);
         self.copied_files.extend(other.copied_files);
         self.secrets.extend(other.secrets);
+        self.random_inputs.extend(other.random_inputs);
     }
 
     pub fn covers(&self, file: &File) -> bool {

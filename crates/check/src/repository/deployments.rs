@@ -121,7 +121,8 @@ impl<'a> Deployments<'a> {
             for ((node, source), build) in sources.iter().zip(&mut builds) {
                 self.substitute(*node, source, build);
             }
-            let synced = parallel::map(&builds, |build| flux::sync_objects(self.context, &build.manifests));
+            let synced =
+                parallel::map(&builds, |build| flux::sync_objects(self.context, &self.declared, &build.manifests));
             self.declared.add(synced.iter().flatten());
             let declared = parallel::map(&Vec::from_iter(builds.iter().zip(&synced)), |(build, synced)| {
                 let deployers =

@@ -69,7 +69,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                     .findings
                     .push(encrypted.place.finding(Severity::Note, "skipped: SOPS has encrypted the whole file"));
             }
-            build.manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
+            build.manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), context.omitted()));
         }
         Ok(Err(finding)) => build.findings.push(failure(Severity::Unreadable, &finding.message)),
         Err(RunError::Failed(cause)) if is_partial => {

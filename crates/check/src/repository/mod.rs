@@ -150,17 +150,22 @@ impl Context<'_> {
 
     /// Returns whether a canonical path is left out, by the user or by Git.
     fn excludes(&self, path: &Path) -> bool {
-        let patterns = &self.sources.exclude;
-        !patterns.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), patterns) || self.is_ignored(path)
+        self.matches(path, &self.sources.exclude) || self.is_ignored(path)
     }
 
-    /// Like [`Self::excludes`], for a path that a deployer reads. `build` records that the user hides some of its objects.
-    fn omits(&self, path: &Path, build: &mut Build) -> bool {
-        let is_omitted = self.excludes(path);
-        if is_omitted && !self.is_ignored(path) {
-            build.opaque(Opaque::Excluded, Vec::new());
-        }
-        is_omitted
+    /// Like [`Self::excludes`], for a path that a deployer reads.
+    fn omits(&self, path: &Path) -> bool {
+        self.matches(path, self.omitted()) || self.is_ignored(path)
+    }
+
+    /// Returns the patterns of the paths that builds leave out. A review builds everything that is deployed, because an
+    /// exclusion does not keep a deployer from deleting an object.
+    fn omitted(&self) -> &[Pattern] {
+        if self.sources.reviews { &[] } else { &self.sources.exclude }
+    }
+
+    fn matches(&self, path: &Path, patterns: &[Pattern]) -> bool {
+        !patterns.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), patterns)
     }
 
     /// Returns whether a review leaves out a canonical path, because no commit will have it. That does not hold for the
@@ -234,6 +239,10 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         }
         input.add(if file.is_fragment { Err(file.unbuilt()) } else { parsed });
     }
+    for unreadable in input.findings.iter().filter(|finding| finding.severity == Severity::Unreadable) {
+        build.opaque(Opaque::Build, vec![unreadable.file.as_str().into()]);
+    }
+    let mut skipped = if sources.reviews { take_excluded(&mut build, &sources.exclude) } else { Vec::new() };
     if !build.manifests.is_empty() {
         // Plain files come first, in the order in which they were selected.
         let names = selection.files.iter().map(|file| file.path.display().to_string());
@@ -263,7 +272,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         let gaps = input.findings.iter_mut().filter(|finding| build.gaps.contains_key(&build::key(finding)));
         gaps.for_each(|finding| finding.severity = Severity::Error);
     }
-    let skipped = skip_kinds(&mut input, &sources.skip_kinds);
+    skipped.extend(skip_kinds(&mut input, &sources.skip_kinds));
     let mut gaps = BTreeMap::new();
     build.gaps.into_values().for_each(|gap| *gaps.entry(gap).or_default() += 1);
     let clusters =
@@ -435,6 +444,14 @@ fn prepare_file(context: &Context<'_>, manifests: &mut [Manifest]) {
     if source.name == file::STANDARD_INPUT {
         helm::locate_piped(manifests);
     }
+}
+
+/// Removes and returns the objects of excluded files, and drops the findings about those files.
+fn take_excluded(build: &mut Build, exclude: &[Pattern]) -> Vec<Manifest> {
+    let is_excluded = |file: &str| files::is_excluded(Path::new(file), exclude);
+    build.findings.retain(|finding| !is_excluded(&finding.file));
+    build.gaps.retain(|(file, ..), _| !is_excluded(file));
+    build.manifests.extract_if(.., |manifest| is_excluded(manifest.file())).collect()
 }
 
 /// Removes and returns the objects of the given kinds, and adds a note for each kind that had any.

@@ -13,6 +13,7 @@ use crate::input::files::Selection;
 use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
+use crate::review::loss::is_data;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -167,7 +168,12 @@ impl<'a> Search<'a> {
     fn follow(&mut self, candidates: Vec<Candidate<'a>>) {
         let files = self.files.iter().filter(|file| declared_tool(self.context, file).is_some());
         let declaring: HashMap<&PathBuf, _> = files
-            .map(|file| (&file.path, (file.manifests(), flux::sync_objects(self.context, file.manifests()))))
+            .map(|file| {
+                (
+                    &file.path,
+                    (file.manifests(), flux::sync_objects(self.context, &self.deployments.declared, file.manifests())),
+                )
+            })
             .collect();
         let objects_in =
             |path: &PathBuf| declaring.get(path).into_iter().flat_map(|(written, synced)| written.iter().chain(synced));
@@ -271,6 +277,11 @@ impl<'a> Search<'a> {
         for patch in patches {
             if !rest.covered.contains(patch) {
                 rest.skip(names, patch, "no kustomization uses this patch");
+                // It may be a whole object after all, which something outside the repository applies.
+                let mut objects = self.files.iter().filter(|file| file.path == *patch).flat_map(Written::manifests);
+                if objects.any(|manifest| is_data(&manifest.value)) {
+                    rest.opaque(Opaque::Build, vec![names.of(patch).into()]);
+                }
             }
         }
         charts.iter().for_each(|chart| standalone::report_unused_values(self.context, chart, rest));

@@ -298,8 +298,7 @@ impl<'a> Declared<'a> {
 
     fn add_releases(&mut self, context: &Context<'_>, releases: impl IntoIterator<Item = Release>) {
         for release in releases {
-            let is_excluded =
-                release.directory().is_some_and(|chart| context.omits(&chart.join("templates"), &mut self.build));
+            let is_excluded = release.directory().is_some_and(|chart| context.omits(&chart.join("templates")));
             match release.owner.as_ref().filter(|_| is_excluded) {
                 Some(owner) => {
                     self.build.releases.remove(&owner.identity());
@@ -348,7 +347,7 @@ impl<'a> Declared<'a> {
                         self.sources.push(Source::Unselected(unselected, namespace.to_owned()));
                     }
                 }
-                Target::Directory(source) if context.omits(&source.path, &mut self.build) => {}
+                Target::Directory(source) if context.omits(&source.path) => {}
                 Target::Directory(source) => {
                     let mut overlay =
                         Overlay::new(context, source.path.clone(), Vec::from_iter(source.additions(context)));
@@ -398,7 +397,7 @@ impl<'a> Declared<'a> {
         if flux.mirrors_repository(references) && context.names.is_guessed_root(&ignore.root) {
             self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::GuessedSource));
         }
-        if !context.excludes(&directory) {
+        if !context.omits(&directory) {
             let overlay = self.plan_kustomization(context, references, flux, directory, &ignore);
             self.sources.push(Source::Overlay(Box::new(overlay)));
         }
@@ -416,7 +415,7 @@ impl<'a> Declared<'a> {
         let mut additions = vec![flux.additions(&directory)];
         let mut scan = Scan::default();
         if kustomization_file(&directory).is_none() {
-            scan.visit(context, &directory, ignore, &mut self.build);
+            scan.visit(context, &directory, ignore);
             let resources: Vec<_> = scan.resources.iter().map(|path| path.display().to_string()).collect();
             additions.push(Fragment { value: map! { "resources" => resources }.into(), place: place.clone() });
         }

@@ -3,7 +3,9 @@
 use super::fate::{Fate, Successors, Trigger};
 use super::loss::{self, Loss};
 use super::uncompared::{self, Uncompared};
-use super::{Action, Change, Edits, Effects, FieldChange, NOT_COMPARED, Review, diff, is_accepted, key, names};
+use super::{
+    Action, Change, Edits, Effects, FieldChange, NOT_COMPARED, Review, UpdateResult, diff, is_accepted, key, names,
+};
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::servers::defined_type;
@@ -75,7 +77,7 @@ impl<'a> Comparison<'a, '_> {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, &cause));
                 continue;
             }
-            let is_retained = is_applied || review.keeps_deployer(before.deployer, entry.deployer);
+            let is_retained = is_applied || review.keeps_deployer(before, entry.deployer);
             let fate = self.fate(before, is_retained);
             if fate == Fate::Deleted(Trigger::Selector) {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, DESELECTED));
@@ -84,7 +86,7 @@ impl<'a> Comparison<'a, '_> {
                 && entry.deployer.request(entry.manifest).update != Update::Skip;
             let handover;
             let recreation = match fate {
-                _ if review.recreated.contains(&position) => {
+                _ if review.updates.get(position) == Some(&UpdateResult::Recreated) => {
                     Some("its update is rejected, so it is deleted and created again")
                 }
                 Fate::Deleted(Trigger::Reinstallation) => {
@@ -130,6 +132,7 @@ impl<'a> Comparison<'a, '_> {
                 .needs_other_api(before.manifest)
                 .then_some("it is deleted unless the cluster has the API for which its chart now tests");
             let side_effect = scaling.or_else(|| review.loss_of_deletion(before, on_failure.or(without_api)?));
+            let side_effect = side_effect.or_else(|| loss::of_regeneration(before, entry).filter(|_| is_sent));
             if let Some(cause) = recreation {
                 self.record(
                     entry,
@@ -172,7 +175,7 @@ impl<'a> Comparison<'a, '_> {
             let survives = surviving.contains(&location(entry));
             let is_successor = |new: &&Entry| {
                 (new.manifest.name(), new.manifest.kind()) == (manifest.name(), manifest.kind())
-                    && review.keeps_deployer(deployer, new.deployer)
+                    && review.keeps_deployer(entry, new.deployer)
             };
             let (action, cause) = match self.fate(entry, false) {
                 _ if manifest.value.name().is_empty() => continue,
@@ -354,11 +357,10 @@ impl<'a> Review<'a> {
     /// Returns why the cluster may reject the update of a current entry although no rejection was seen here.
     fn doubt_about_update(&self, position: usize) -> Option<&'static str> {
         let object = &self.new.entries[position].manifest.value;
-        if position >= self.validated {
-            return Some("its kind is skipped");
+        if is_namespaced(object).is_none() && !platform::is_application(object) {
+            // The manager's own admission has validated an Application.
+            return Some("its operator may have a webhook");
         }
-        // The manager's own admission has validated an Application.
-        (is_namespaced(object).is_none() && !platform::is_application(object))
-            .then_some("its operator may have a webhook")
+        (self.updates.get(position) != Some(&UpdateResult::Validated)).then_some("its update is not validated")
     }
 }

@@ -6,12 +6,13 @@
 use super::Review;
 use crate::input::files;
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Deployer, Tool};
+use crate::inventory::{Deployer, Entry, Tool};
 use std::path::{Path, PathBuf};
 
-impl Review<'_> {
-    /// Returns whether `old` has no reason to prune an object that `new` applies after the change.
-    pub(super) fn keeps_deployer(&self, old: &Deployer, new: &Deployer) -> bool {
+impl<'a> Review<'a> {
+    /// Returns whether the previous deployer of an object has no reason to prune it, if `new` applies it after the change.
+    pub(super) fn keeps_deployer(&self, before: &Entry<'a>, new: &Deployer) -> bool {
+        let old = before.deployer;
         if old.tool != Tool::User {
             return old.lasting_name() == new.lasting_name();
         }
@@ -31,6 +32,21 @@ impl Review<'_> {
         let is_left =
             |directory: &&Path| !new.root_file.iter().chain(&new.files).any(|file| file.starts_with(directory));
         root.ancestors().skip(1).take_while(is_left).last().is_some_and(|outermost| !self.has_path(outermost))
+            && self.is_renamed(before, root, new)
+    }
+
+    /// Returns whether `new` is the removed root of an object under another path, rather than another environment. Its
+    /// directory must be new. If a second root has the object too, the names tell them apart, so the name must stay.
+    fn is_renamed(&self, before: &Entry<'a>, root: &Path, new: &Deployer) -> bool {
+        let directory = new.top().root_file.as_deref().and_then(Path::parent);
+        let directory_of = |entry: &Entry<'a>| entry.deployer.root_file.as_deref().and_then(Path::parent);
+        let is_twin = |other: &Entry<'a>| {
+            self.identity(other) == self.identity(before)
+                && directory_of(other).is_some_and(|it| Some(it) != root.parent())
+        };
+        let mut deployed = self.old.entries.iter().filter(|other| !other.deployer.is_unused());
+        let has_name = directory.and_then(Path::file_name) == root.parent().and_then(Path::file_name);
+        !deployed.any(|other| directory_of(other) == directory || !has_name && is_twin(other))
     }
 
     /// Returns whether the change adds a kustomization beside a plain root, and `new` applies that file in another way. The

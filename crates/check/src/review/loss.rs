@@ -71,8 +71,7 @@ pub(super) fn of_deletion(old: &Entry, cause: &str, renderings: &Renderings) -> 
         let Some(objects) = renderings.before(old) else { return Some(Loss::Unknown) };
         return of_rendered(&objects, &[], |names| format!("{cause}, together with {names}"));
     }
-    let generated = old.manifest.has_generated_data && !old.deployer.runs_as_hook(object);
-    match data_in(object).or(generated.then_some("the values that its chart has generated")) {
+    match data_in(object).or(old.has_password().then_some("the values that its chart has generated")) {
         Some(data) if !may_create_data(object) => Some(Loss::Data(format!("{cause}, together with {data}"))),
         _ => may_own_data(object).then_some(Loss::Unknown),
     }
@@ -94,19 +93,22 @@ pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, sett
     if !settings.reviews {
         return None;
     }
-    let inputs = [before, after].map(|entry| &entry.manifest.regenerated_from);
-    let is_regenerated = inputs[1].is_some() && inputs[0] != inputs[1] && !after.deployer.runs_as_hook(new);
-    if is_regenerated && !Retained::of(after.deployer, new).keeps_data() {
-        return Some(Loss::Data(
-            "its chart generates new values in each upgrade, which replace the present ones".to_owned(),
-        ));
-    }
     let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
     if owners.iter().any(|owner| !old_owners.contains(owner)) {
         let cause = "the garbage collector deletes it unless the cluster has an owner with the UID that it now names";
         return of_deletion(before, cause, renderings).or_else(|| of_spec(old, new));
     }
     of_spec(old, new)
+}
+
+/// Returns the loss from rendering a Secret again, whether or not its two versions differ here.
+pub(super) fn of_regeneration(before: &Entry, after: &Entry) -> Option<Loss> {
+    let is_replaced = after.manifest.is_regenerated
+        && after.has_password()
+        && before.deployer.is_upgraded_to(after.deployer)
+        && !Retained::of(after.deployer, &after.manifest.value).keeps_data();
+    let sentence = "its chart generates new values in each upgrade, which replace the present ones";
+    is_replaced.then(|| Loss::Data(sentence.to_owned()))
 }
 
 /// Returns the loss from the other edits of an object.
@@ -187,6 +189,14 @@ pub(super) fn may_create_data(object: &Value) -> bool {
         _ if !has_unknown_controller(object) || is_stateless(object) => false,
         _ => is_generator(object) || object.get("spec").is_some_and(|spec| describes_objects(spec, object)),
     }
+}
+
+/// Returns whether deleting an object can destroy data: its own, that of its operator, or that of the objects that it deploys.
+pub(crate) fn is_at_stake(object: &Value) -> bool {
+    data_in(object).is_some()
+        || may_own_data(object)
+        || deploying_tool(object).is_some()
+        || platform::is_application(object)
 }
 
 /// Returns whether deleting an object may delete data that a controller has created, such as a database or a password.

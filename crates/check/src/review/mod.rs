@@ -113,15 +113,24 @@ pub(crate) fn is_accepted(settings: &Settings, manifest: &Manifest, site: &Site)
     settings.accepted.iter().any(|accepted| names(accepted, &manifest.qualified_name(), &site.name))
 }
 
+/// The result of sending an update.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UpdateResult {
+    /// The server has validated it against the previous version, and the object stays.
+    Validated,
+    /// The server rejects it, so the object is deleted and created again.
+    Recreated,
+    /// The server has not compared the two versions.
+    Unknown,
+}
+
 /// Compares two revisions.
 pub(crate) struct Review<'a> {
     pub old: Revision<'a>,
     pub new: Revision<'a>,
     pub pairing: &'a Pairing<'a>,
-    /// The positions of the current entries whose update the server rejects, and which are therefore recreated.
-    pub recreated: HashSet<usize>,
-    /// The number of current entries that were validated. The others are of skipped kinds.
-    pub validated: usize,
+    /// The server's response to the update of each current entry. The skipped entries come last, and have none.
+    pub updates: Vec<UpdateResult>,
     /// The current files.
     pub files: &'a Snapshot,
     pub removed: &'a [Removed],

@@ -94,7 +94,7 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     if kinds.contains(&Opaque::Clusters) && edits.has_cluster() {
         return true;
     }
-    if kinds.iter().all(|kind| matches!(kind, Opaque::Excluded | Opaque::Clusters)) {
+    if kinds.iter().all(|kind| *kind == Opaque::Clusters) {
         return false;
     }
     // The rendering shows the effect of a value, except on the objects that a placeholder or a lookup hides.
@@ -408,8 +408,7 @@ fn of_files<'a>(
             may_delete: successors.may_delete(&deployer.name) || deployer.extent == Extent::Failed,
         };
         // A build that has succeeded has named all of its files.
-        let built =
-            [Opaque::Upgrade, Opaque::Apis, Opaque::LookupOfData, Opaque::Variables, Opaque::Lookup, Opaque::Excluded];
+        let built = [Opaque::Upgrade, Opaque::Apis, Opaque::LookupOfData, Opaque::Variables, Opaque::Lookup];
         unknown.extend(deployer.opaque.iter().filter(|kind| !built.contains(kind)).map(reader));
     }
     for &&Entry { manifest, deployer, .. } in controllers {
@@ -485,7 +484,6 @@ pub(super) fn may_read(kind: Opaque, is_manifest: bool) -> bool {
         | Opaque::Variables
         | Opaque::Lookup
         | Opaque::LookupOfData
-        | Opaque::Excluded
         | Opaque::Clusters => false,
     }
 }

@@ -99,8 +99,7 @@ impl Check<'_> {
         let entries = self.current.validated(new.entries);
         let responses = self.send(entries, old.entries, &pairing.previous, pairing, &Edits::default(), runner)?;
         let renderings = &Renderings::new(old, new, pairing, namespace);
-        let recreated = responses.recreated();
-        let review = Review { old, new, pairing, recreated, validated: entries.len(), renderings, ..*whole };
+        let review = Review { old, new, pairing, updates: responses.updates(), renderings, ..*whole };
         let change = Change { old, pairing, deleted: &[] };
         let mut judged = self.judge(Revision { entries, ..new }, responses, Some(change));
         for (position, (diagnostics, entry)) in judged.iter_mut().zip(entries).enumerate() {

@@ -15,7 +15,7 @@ use crate::inventory::{
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::review::{self, Change, Edits, Effects, Renderings, Review};
+use crate::review::{self, Change, Edits, Effects, Renderings, Review, UpdateResult};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::secrets::Secrets;
@@ -86,7 +86,7 @@ struct Subject<'a> {
 }
 
 impl<'a> Subject<'a> {
-    /// Returns the entries of all objects. Those of skipped kinds come last.
+    /// Returns the entries of all objects. The skipped ones come last.
     fn entries(self, version: Version) -> Vec<Entry<'a>> {
         inventory::entries(self.input.manifests.iter().chain(self.skipped), version)
     }
@@ -116,10 +116,16 @@ struct Responses {
 }
 
 impl Responses {
-    /// Returns the positions of the entries that are recreated because their updates are rejected.
-    fn recreated(&self) -> HashSet<usize> {
-        let is_recreated = |position: &usize| self.entries[*position].0.iter().any(|it| it.cause == Cause::Recreated);
-        (0..self.entries.len()).filter(is_recreated).collect()
+    /// Returns the result of each entry's update.
+    fn updates(&self) -> Vec<UpdateResult> {
+        let result = |diagnostic: &Diagnostic| match (diagnostic.cause, diagnostic.severity) {
+            (Cause::Recreated, _) => Some(UpdateResult::Recreated),
+            (Cause::UncheckedUpdate | Cause::ApiOfOtherVersion, _) | (_, Severity::Unchecked) => {
+                Some(UpdateResult::Unknown)
+            }
+            _ => None,
+        };
+        self.entries.iter().map(|(all, _)| all.iter().find_map(result).unwrap_or(UpdateResult::Validated)).collect()
     }
 }
 
@@ -179,8 +185,7 @@ impl<'a> Check<'a> {
             old: whole_old,
             new: whole_new,
             pairing: reviewed,
-            recreated: responses.recreated(),
-            validated: entries.len(),
+            updates: responses.updates(),
             files: current.files,
             removed: current.removed,
             renderings,
@@ -248,20 +253,19 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Returns the request that updates an entry. The replacement of an unchanged object counts only if the change causes it.
-    fn update(&self, before: &Entry, entry: &Entry, pairing: &Pairing) -> Request {
+    /// Returns the request that updates an entry. A review also replaces an unchanged object, as each sync does.
+    fn update(&self, before: &Entry, entry: &Entry) -> Request {
         let (request, reviews) = (self.request(entry), self.settings.reviews);
-        let [old, new] =
-            [before, entry].map(|it| if reviews { it.deployer.update_method(it.manifest) } else { request.method });
-        let is_known = new == Method::Replace
-            && (old == new && !(reviews && pairing.is_synced(entry.deployer)) || entry.deployer.skips_unchanged())
+        let method = if reviews { entry.deployer.update_method(entry.manifest) } else { request.method };
+        let is_known = method == Method::Replace
+            && (!reviews || entry.deployer.skips_unchanged())
             && before.manifest.value == entry.manifest.value;
         // Flux also reads this option from the live object.
         let was_forced = entry.deployer.tool == Tool::Flux
             && inventory::may_have_flux_option(&before.manifest.value, "force", "enabled");
         let update =
             if reviews && was_forced && request.update == Update::Patch { Update::Force } else { request.update };
-        Request { method: if is_known { Method::Create } else { new }, update }
+        Request { method: if is_known { Method::Create } else { method }, update }
     }
 
     /// Sends each entry to its server. `pairs` has the position in `old` of each entry's previous version.
@@ -279,9 +283,7 @@ impl<'a> Check<'a> {
         let requests: Vec<Request> = entries
             .iter()
             .zip(pairs)
-            .map(|(entry, pair)| {
-                pair.map_or_else(|| self.request(entry), |before| self.update(&old[before], entry, pairing))
-            })
+            .map(|(entry, pair)| pair.map_or_else(|| self.request(entry), |before| self.update(&old[before], entry)))
             .collect();
         let updated = |position: usize| {
             let before = &old[pairs[position]?];

@@ -13,17 +13,18 @@ use std::collections::HashSet;
 use std::path::Path;
 
 impl Directory {
-    /// Reads the files that Argo CD applies, and that the user's paths do not include.
+    /// Reads the files that Argo CD applies, and that are excluded or outside the user's paths.
     pub fn read_unselected(&self, context: &Context<'_>) -> Vec<(File, Result<Vec<Manifest>, Finding>)> {
-        if context.names.is_checked(&self.path) {
+        if context.names.is_checked(&self.path) && context.omitted() == context.sources.exclude {
             return Vec::new();
         }
         let directory = Path::new(&context.names.of(&self.path)).to_owned();
         let is_applied = |file: &File| {
             let path = self.path.join(file.path.strip_prefix(&directory).unwrap_or(&file.path));
-            self.applies(&path) && !context.names.is_checked(&path) && !context.excludes(&path)
+            let is_selected = context.names.is_checked(&path) && !context.excludes(&path);
+            self.applies(&path) && !is_selected && !context.omits(&path)
         };
-        let found = files::select(std::slice::from_ref(&directory), &context.sources.exclude).files;
+        let found = files::select(std::slice::from_ref(&directory), context.omitted()).files;
         let read = |file: File| {
             let content = file::manifests(&file);
             (file, content)
@@ -39,7 +40,7 @@ impl Directory {
             for path in paths::children(&directory) {
                 let is_entered = path.is_dir() && !path.is_symlink() && recurses;
                 let is_read = is_entered || path.is_file() && self.applies(&path);
-                if !is_read || context.omits(&path, build) {
+                if !is_read || context.omits(&path) {
                     continue;
                 }
                 if is_entered {

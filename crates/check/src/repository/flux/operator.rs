@@ -6,8 +6,10 @@ use super::OWN_SOURCE;
 use crate::input::origin::Origin;
 use crate::input::{Manifest, type_of};
 use crate::repository::fields::{given, list, text};
+use crate::repository::references::{References, data, reference};
 use crate::repository::{Context, kustomize, paths};
 use object::{Value, map, yaml};
+use std::borrow::Cow;
 
 /// Returns whether an object declares a FluxInstance that syncs a directory, and is not the output of a chart.
 pub(in crate::repository) fn syncs(context: &Context<'_>, manifest: &Manifest) -> bool {
@@ -35,11 +37,39 @@ fn source_kind(sync: &Value) -> &str {
 
 /// Returns the objects that the operator creates for the FluxInstances among `manifests`, unless those are among them
 /// too, as during a migration from a bootstrap.
-pub(in crate::repository) fn sync_objects(context: &Context<'_>, manifests: &[Manifest]) -> Vec<Manifest> {
-    let instances = manifests.iter().filter(|manifest| syncs(context, manifest));
-    let mut objects = Vec::from_iter(instances.filter_map(|instance| of_instance(context, instance)).flatten());
+pub(in crate::repository) fn sync_objects(
+    context: &Context<'_>,
+    references: &References,
+    manifests: &[Manifest],
+) -> Vec<Manifest> {
+    let complete = manifests.iter().map(|manifest| with_all_values(manifest, references));
+    let instances = complete.filter(|manifest| syncs(context, manifest));
+    let mut objects = Vec::from_iter(instances.filter_map(|instance| of_instance(context, &instance)).flatten());
     objects.retain(|object| manifests.iter().all(|other| other.qualified_name() != object.qualified_name()));
     objects
+}
+
+/// Merges the values that a HelmRelease takes from ConfigMaps into its inline ones, if they configure an instance.
+fn with_all_values<'a>(manifest: &'a Manifest, references: &References) -> Cow<'a, Manifest> {
+    let layer = |entry: &Value| {
+        let source = references.closest(reference(entry, manifest.value.namespace()), manifest).pop()?;
+        let wanted = given(entry, &["valuesKey"]).unwrap_or("values.yaml");
+        let text = data(&source.value).find(|(key, _)| *key == wanted)?.1?;
+        yaml::parse(text.as_bytes()).ok().filter(|values| values.get("instance").is_some())
+    };
+    let is_layer = |entry: &&Value| text(entry, &["kind"]) == "ConfigMap" && entry.get("targetPath").is_none();
+    let layers =
+        Vec::from_iter(list(&manifest.value, &["spec", "valuesFrom"]).iter().filter(is_layer).filter_map(layer));
+    if layers.is_empty() {
+        return Cow::Borrowed(manifest);
+    }
+    let mut values = Value::Null;
+    for layer in layers.iter().chain(manifest.value.at(&["spec", "values"]).filter(|inline| !inline.is_null())) {
+        values = patch::merge::apply(values, layer.clone());
+    }
+    let mut complete = manifest.clone();
+    complete.value.set_at(&["spec", "values"], values);
+    Cow::Owned(complete)
 }
 
 /// Returns the objects of one FluxInstance, or `None` if its patches cannot be applied.

@@ -4,7 +4,7 @@ use super::Ignore;
 use crate::input::files::File;
 use crate::input::{file, foreign, type_of};
 use crate::repository::plan::kustomization_file;
-use crate::repository::{Build, Context, paths};
+use crate::repository::{Context, paths};
 use object::Value;
 use std::path::{Path, PathBuf};
 
@@ -24,11 +24,11 @@ pub(in crate::repository) struct Scan {
 }
 
 impl Scan {
-    pub fn visit(&mut self, context: &Context<'_>, directory: &Path, ignore: &Ignore, build: &mut Build) {
+    pub fn visit(&mut self, context: &Context<'_>, directory: &Path, ignore: &Ignore) {
         for path in paths::children(directory) {
             match path.is_dir() && !path.is_symlink() {
                 false if !path.extension().is_some_and(|it| it == "yaml" || it == "yml") => {}
-                _ if context.omits(&path, build) => {}
+                _ if context.omits(&path) => {}
                 true if kustomization_file(&path).is_some_and(|file| !ignore.excludes(&file)) => {
                     self.resources.push(path)
                 }
@@ -38,10 +38,10 @@ impl Scan {
                 true if path.join("Chart.yaml").exists() => {
                     // The ignored files are still checked as a chart.
                     let count = self.ignored.len();
-                    self.visit(context, &path, ignore, build);
+                    self.visit(context, &path, ignore);
                     self.ignored.truncate(count);
                 }
-                true => self.visit(context, &path, ignore, build),
+                true => self.visit(context, &path, ignore),
                 false if ignore.excludes(&path) => self.ignored.push(path),
                 false => self.classify(File { path, is_named: false, is_optional: true, is_fragment: false }),
             }

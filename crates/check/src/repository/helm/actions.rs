@@ -55,6 +55,34 @@ pub(crate) fn calls(template: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
     false
 }
 
+/// Replaces each call of a function with the result of `replace`, which receives the text of the arguments.
+pub(super) fn replace_calls(template: &str, function: &str, replace: impl Fn(&str) -> String) -> String {
+    let words = scan(template).into_iter().flat_map(|(_, tokens)| tokens).filter_map(|token| token.word());
+    let starts = words.filter(|word| *word == function).map(|word| word.as_ptr().addr() - template.as_ptr().addr());
+    let mut text = template.to_owned();
+    for start in starts.rev() {
+        let Some(arguments) = read_arguments(&text[start + function.len()..]) else { continue };
+        text.replace_range(start..start + function.len() + arguments.len(), &format!("{} ", replace(arguments)));
+    }
+    text
+}
+
+/// Returns the start of a text, up to the parenthesis, the pipe or the braces that end a call.
+fn read_arguments(text: &str) -> Option<&str> {
+    let (mut rest, mut depth) = (text, 0_usize);
+    while !rest.starts_with("}}") && !rest.starts_with("-}}") && (depth > 0 || !rest.starts_with([')', '|'])) {
+        let next = rest.chars().next()?;
+        rest = &rest[next.len_utf8()..];
+        match next {
+            '"' | '`' | '\'' => rest = read_literal(rest, next)?.1,
+            '(' => depth += 1,
+            ')' => depth -= 1,
+            _ => {}
+        }
+    }
+    Some(&text[..text.len() - rest.len()])
+}
+
 /// Returns whether an action does more with some fields of the data than print them, as a condition does. `is_wanted`
 /// receives the path of a field.
 pub(crate) fn computes_with(template: &str, is_wanted: impl Fn(&[&str]) -> bool) -> bool {
@@ -114,6 +142,16 @@ fn read_literal(text: &str, quote: char) -> Option<(&str, &str)> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_call_ends_with_its_last_argument() {
+        for (template, expected) in [
+            ("f {{ f `)` (a | b) -}} {{ `f` }}", "f {{ < `)` (a | b) > -}} {{ `f` }}"),
+            ("{{ (f (f é)).data | f|g }}", "{{ (< (< é> )> ).data | <> |g }}"),
+        ] {
+            assert_eq!(super::replace_calls(template, "f", |arguments| format!("<{arguments}>")), expected);
+        }
+    }
+
     #[test]
     fn only_code_calls_a_function() {
         for (template, expected) in [

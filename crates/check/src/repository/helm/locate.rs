@@ -59,7 +59,7 @@ pub(super) fn add(
         }
         !is_plain
     });
-    manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
+    manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), context.omitted()));
     let repeated = duplicates::in_release(&manifests).into_iter();
     // A review excuses those that the previous revision has too.
     let severity = |finding: &Finding| if context.sources.reviews { finding.severity } else { release.gap_severity() };

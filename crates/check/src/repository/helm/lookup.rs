@@ -1,15 +1,17 @@
-//! Finds the charts that read the cluster with Helm's `lookup` or `.Capabilities`, which `helm template` cannot do.
+//! Finds the charts that read the cluster with Helm's `lookup` or `.Capabilities`, which `helm template` cannot do, and
+//! simulates `lookup` for the objects of their own release.
 
-use super::actions::calls;
+use super::actions::{calls, replace_calls};
 use super::capabilities;
-use super::remote::MAX_UNPACKED;
-use crate::repository::paths;
+use super::contents::{File, is_template};
+use crate::input::{Manifest, type_of};
+use crate::repository::fields::{add_metadata, entries, given};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use object::{Map, Value, json, map};
 use std::collections::BTreeSet;
-use std::io::Read;
-use std::path::Path;
 
-/// Limits the nesting of dependencies, which links can make endless.
-const MAX_DEPTH: usize = 8;
+/// The named template that takes the place of `lookup`.
+const HELPER: &str = "stanchion.lookup";
 /// The functions that generate a password or a key, besides those whose names start with `rand`.
 const RANDOM: [&str; 3] = ["genPrivateKey", "shuffle", "uuidv4"];
 
@@ -25,17 +27,25 @@ pub(super) struct Reads {
 }
 
 impl Reads {
-    /// `templates` is the result of [`templates`].
-    pub fn of(templates: &[(String, String)]) -> Self {
+    /// `values` are the texts of the values files, in which `tpl` can find further templates.
+    pub fn of<'a>(templates: &[(String, String)], values: impl Iterator<Item = &'a [u8]>) -> Self {
         let mut reads = Reads::default();
         templates.iter().for_each(|(_, text)| reads.add_template(text));
+        for text in values.map(String::from_utf8_lossy) {
+            let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+            reads.add_calls(&Vec::from_iter(lines).join("\n"));
+        }
         reads
     }
 
-    fn add_template(&mut self, text: &str) {
+    fn add_calls(&mut self, text: &str) {
         self.calls_lookup |= calls(text, |function| function == "lookup");
-        self.reads_version |= text.contains("KubeVersion");
         self.is_random |= calls(text, |function| function.starts_with("rand") || RANDOM.contains(&function));
+    }
+
+    fn add_template(&mut self, text: &str) {
+        self.add_calls(text);
+        self.reads_version |= text.contains("KubeVersion");
         // The name can reach the test through a variable or a helper.
         if text.to_ascii_lowercase().contains("apiversions") {
             self.apis.extend(text.split(['"', '`']).filter(|it| capabilities::is_custom_entry(it)).map(str::to_owned));
@@ -43,42 +53,42 @@ impl Reads {
     }
 }
 
-/// Returns the path and the text of each template of a chart and of its dependencies. `chart` is a directory or an archive.
-pub(super) fn templates(chart: &Path) -> Vec<(String, String)> {
-    let mut found = Vec::new();
-    add_chart(chart, "", MAX_DEPTH, &mut found);
-    found
+/// Makes `lookup` return the Secrets and the ConfigMaps that a release has installed. A request for anything else fails the
+/// rendering, because only the cluster has that object, or the fields that controllers add to it.
+pub(super) fn simulate(files: &mut Vec<File>, installed: &[Manifest], release: &str, default_namespace: &str) {
+    let mut responses = Map::new();
+    for object in installed.iter().map(|manifest| &manifest.value) {
+        let ("", "v1", kind @ ("ConfigMap" | "Secret")) = type_of(object) else { continue };
+        if object.annotation("helm.sh/hook").is_some() {
+            continue;
+        }
+        let namespace = given(object, &["metadata", "namespace"]).unwrap_or(default_namespace);
+        let owner =
+            map! { "meta.helm.sh/release-name" => release, "meta.helm.sh/release-namespace" => default_namespace };
+        let marks = map! { "annotations" => owner, "labels" => map! { "app.kubernetes.io/managed-by" => "Helm" } };
+        let mut live = stored(object);
+        add_metadata(Some(&marks.into()), &mut live);
+        responses.insert(format!("v1/{kind}/{namespace}/{}", object.name()), json::to_string(&live));
+    }
+    for (_, content) in files.iter_mut().filter(|(name, _)| is_template(name)) {
+        let Ok(text) = str::from_utf8(content) else { continue };
+        *content =
+            replace_calls(text, "lookup", |arguments| format!("include `{HELPER}` (list {arguments}) | fromJson"))
+                .into();
+    }
+    let responses = BASE64_STANDARD.encode(json::to_vec(&responses.into()));
+    let body = format!("get (b64dec `{responses}` | fromJson) (join `/` .) | required `the object is unknown`");
+    let helper = format!("{{{{ define `{HELPER}` }}}}{{{{ {body} }}}}{{{{ end }}}}");
+    files.push(("templates/_stanchion.tpl".to_owned(), helper.into()));
 }
 
-fn add_chart(chart: &Path, prefix: &str, depth: usize, found: &mut Vec<(String, String)>) {
-    if chart.is_file() {
-        return add_archive(&std::fs::read(chart).unwrap_or_default(), prefix, depth, found);
+/// Returns an object with its `stringData` in `data`, as the server stores a Secret.
+pub(super) fn stored(object: &Value) -> Value {
+    let mut stored = object.clone();
+    for (key, value) in entries(object, &["stringData"]) {
+        let text = value.as_str().map_or_else(|| json::to_string(value), str::to_owned);
+        stored.set_at(&["data", key], BASE64_STANDARD.encode(text).into());
     }
-    let name = |path: &Path| format!("{prefix}{}", path.strip_prefix(chart).unwrap_or(path).display());
-    for path in paths::expand(chart, "templates/**/*").into_iter().filter(|path| path.is_file()) {
-        found.extend(std::fs::read(&path).map(|text| (name(&path), String::from_utf8_lossy(&text).into_owned())));
-    }
-    if depth > 0 {
-        for dependency in paths::expand(chart, "charts/*") {
-            add_chart(&dependency, &format!("{}/", name(&dependency)), depth - 1, found);
-        }
-    }
-}
-
-fn add_archive(archive: &[u8], prefix: &str, depth: usize, found: &mut Vec<(String, String)>) {
-    let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(archive).take(MAX_UNPACKED));
-    for mut entry in archive.entries().into_iter().flatten().map_while(Result::ok) {
-        let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        let is_dependency = depth > 0 && path.ends_with(".tgz");
-        let mut content = Vec::new();
-        if (is_dependency || path.contains("/templates/")) && entry.read_to_end(&mut content).is_ok() {
-            // The first step is the chart's name.
-            let name = format!("{prefix}{}", path.split_once('/').map_or(&*path, |(_, below)| below));
-            if is_dependency {
-                add_archive(&content, &format!("{name}/"), depth - 1, found);
-            } else {
-                found.push((name, String::from_utf8_lossy(&content).into_owned()));
-            }
-        }
-    }
+    stored.remove_at(&["stringData"]);
+    stored
 }

@@ -2,6 +2,7 @@
 
 mod actions;
 mod capabilities;
+mod contents;
 mod failure;
 mod flow;
 mod locate;

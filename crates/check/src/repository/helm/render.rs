@@ -2,19 +2,19 @@
 
 use super::flow::ClusterFact;
 use super::stage::{self, Stager};
-use super::{Location, Release, Values, capabilities, failure, locate, lookup, record, remote, revision};
+use super::{Location, Release, Values, capabilities, contents, failure, locate, lookup, record, remote, revision};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
-use crate::input::{Manifest, file, files, qualified_name, type_of};
+use crate::input::{Manifest, file, files, qualified_name};
 use crate::inventory::phase::Phase;
-use crate::inventory::{Opaque, Packaging, Tool};
-use crate::repository::fields::{add_metadata, list};
+use crate::inventory::{Opaque, Packaging, Tool, has_keep_policy};
+use crate::repository::fields::{add_metadata, entries, list};
 use crate::repository::process::RunError;
 use crate::repository::{Build, Context, cache, kustomize, paths, targets};
-use crate::review::loss::is_data;
+use crate::review::loss::is_at_stake;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
-use object::{Value, json, yaml};
+use object::yaml;
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     rendering.inspects_chart = context.sources.reviews;
     rendering.inspects_record = release.is_recorded();
     let manifests = rendering.run();
-    let Rendering { mut build, missing, unknown_apis, reads_revision, reads_version, random_inputs, .. } = rendering;
+    let Rendering { mut build, missing, unknown_apis, reads_revision, reads_version, .. } = rendering;
     build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
     let is_library = release.directory().is_some_and(|chart| is_library(chart));
     let is_stand_in = release.is_stand_in();
@@ -70,30 +70,46 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     }
     if let Some(manifests) = manifests {
         locate::add(context, release, version, manifests, &mut build);
-        // This flag has no effect on the objects, but keeps the cache from returning the random values of other inputs.
-        let description = random_inputs.iter().map(|digest| format!("--description={digest}"));
-        let flags = release.upgrade_flags.as_ref().unwrap_or(&release.flags);
-        let flags = &Vec::from_iter(flags.iter().cloned().chain(description));
-        let upgrade = |revision| Rendering {
-            revision: reads_revision.then_some(revision),
-            ..Rendering::new(context, release, version, flags)
-        };
-        if release.upgrade_flags.is_some() {
-            add_upgrade(upgrade(2), random_inputs.as_ref(), &mut build);
-        } else if random_inputs.is_some() && release.owner.is_some() {
-            let again = variant(Rendering::new(context, release, version, flags), "again", Opaque::Upgrade, &mut build);
-            mark_generated(&mut build.manifests, &mut again.unwrap_or_default().manifests, random_inputs.as_ref());
+        let is_random = !build.random_inputs.is_empty();
+        // This flag has no effect on the objects, but keeps the cache from returning the first rendering.
+        let flags = [&release.flags[..], &["--description=again".to_owned()]].concat();
+        let again = (is_random && build.manifests.iter().any(|manifest| manifest.kind() == "Secret"))
+            .then(|| variant(Rendering::new(context, release, version, &flags), "again", Opaque::Upgrade, &mut build));
+        let installed = again.flatten().map_or_else(|| build.manifests.clone(), |again| again.manifests);
+        for manifest in &mut build.manifests {
+            manifest.has_generated_data = has_other_values(manifest, &installed);
+            // Without an upgrade, each sync is like an installation.
+            manifest.is_regenerated = manifest.has_generated_data && release.upgrade_flags.is_none();
         }
-        let is_kept = |it: &Manifest| it.value.annotation("helm.sh/resource-policy") == Some("keep");
-        let is_at_risk = |it: &Manifest| it.has_generated_data || it.kind() == "PersistentVolumeClaim" && !is_kept(it);
-        if build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup) && build.manifests.iter().any(is_at_risk) {
+        let upgrade = |revision, installed| Rendering {
+            revision: reads_revision.then_some(revision),
+            installed,
+            ..Rendering::new(context, release, version, release.upgrade_flags.as_ref().unwrap_or(&release.flags))
+        };
+        let reads_cluster = build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup);
+        let simulated = reads_cluster.then(|| upgrade(2, Some(&installed[..])).locate().ok()).flatten();
+        let live = simulated.is_some().then_some(&installed[..]);
+        let is_exact = !reads_cluster || live.is_some();
+        if release.upgrade_flags.is_some()
+            && let Some(mut upgraded) =
+                simulated.or_else(|| variant(upgrade(2, None), "as an upgrade", Opaque::Upgrade, &mut build))
+        {
+            for manifest in &mut upgraded.manifests {
+                manifest.is_regenerated = is_random && is_exact && has_other_values(manifest, &installed);
+            }
+            add_upgrade(upgraded.manifests, &mut build);
+        }
+        let is_at_risk = |it: &Manifest| {
+            it.has_generated_data || is_at_stake(&it.value) && !it.is_chart_crd && !has_keep_policy(&it.value)
+        };
+        if !is_exact && build.manifests.iter().any(is_at_risk) {
             build.opaque(Opaque::LookupOfData, Vec::new());
         }
         if reads_version && context.sources.versions.is_empty() {
             compare_versions(context, release, version, &mut build);
         }
         if reads_revision {
-            add_next_revision(upgrade(3), &mut build);
+            add_next_revision(upgrade(3, live), &mut build);
         }
         if !unknown_apis.is_empty() {
             let apis = unknown_apis.iter().map(|entry| format!("--api-versions={entry}"));
@@ -105,70 +121,59 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
 }
 
 /// Returns the objects of another rendering of a release. If that fails, it records the part `unknown` and its cause.
-fn variant(mut rendering: Rendering<'_>, title: &str, unknown: Opaque, build: &mut Build) -> Option<Build> {
-    let Rendering { context, release, version, .. } = rendering;
-    let Some(manifests) = rendering.run() else {
+fn variant(rendering: Rendering<'_>, title: &str, unknown: Opaque, build: &mut Build) -> Option<Build> {
+    let record = |findings: Vec<Finding>| {
         // The failure proves nothing. A chart can need the installed release, or only one of the APIs that it tests.
-        for finding in rendering.build.findings {
+        for finding in findings {
             let message = format!("{title}: {}", finding.message);
             build.findings.push(Finding { severity: Severity::Note, message, ..finding });
         }
         build.opaque(unknown, Vec::new());
-        return None;
     };
-    let mut located = Build::default();
-    locate::add(context, release, version, manifests, &mut located);
-    Some(located)
+    rendering.locate().map_err(record).ok()
 }
 
 /// Adds the objects of an upgrade to those of the installation, and marks the ones that only one of them has.
-fn add_upgrade(rendering: Rendering<'_>, random_inputs: Option<&String>, build: &mut Build) {
-    let Some(mut upgrade) = variant(rendering, "as an upgrade", Opaque::Upgrade, build) else { return };
+fn add_upgrade(mut upgraded: Vec<Manifest>, build: &mut Build) {
+    for manifest in &mut upgraded {
+        manifest.has_generated_data = has_other_values(manifest, &build.manifests);
+    }
     for installed in &mut build.manifests {
-        match upgrade.manifests.iter().position(|upgraded| upgraded.value == installed.value) {
-            Some(position) => drop(upgrade.manifests.remove(position)),
+        installed.has_generated_data |= has_other_values(installed, &upgraded);
+        match upgraded.iter().position(|upgraded| upgraded.value == installed.value) {
+            Some(position) => drop(upgraded.remove(position)),
             None => installed.phase = Some(Phase::Install),
         }
     }
-    mark_generated(&mut build.manifests, &mut upgrade.manifests, random_inputs);
-    let upgraded = upgrade.manifests.into_iter();
-    build.manifests.extend(upgraded.map(|manifest| Manifest { phase: Some(Phase::Upgrade), ..manifest }));
-}
-
-/// Marks the Secrets that have other values in a second rendering of the same release.
-fn mark_generated(first: &mut [Manifest], second: &mut [Manifest], random_inputs: Option<&String>) {
-    for manifest in first {
-        let Some(other) = second.iter_mut().find(|other| is_regenerated(&manifest.value, &other.value)) else {
-            continue;
-        };
-        for secret in [manifest, other] {
-            secret.has_generated_data = true;
-            secret.regenerated_from = random_inputs.cloned();
-        }
-    }
+    build.manifests.extend(upgraded.into_iter().map(|manifest| Manifest { phase: Some(Phase::Upgrade), ..manifest }));
 }
 
 /// Makes a release unknown if it has other data in another Kubernetes version than in the assumed one.
 fn compare_versions(context: &Context<'_>, release: &Release, assumed: Version, build: &mut Build) {
-    let data = |version: &str| {
-        let flags = [&[format!("--kube-version={version}")], &release.flags[..]].concat();
-        let manifests = Rendering::new(context, release, assumed, &flags).run()?;
-        Some(BTreeSet::from_iter(manifests.iter().filter(|it| is_data(&it.value)).map(Manifest::qualified_name)))
+    let data = |build: &Build| {
+        let installed = build.manifests.iter().filter(|it| it.phase <= Some(Phase::Install) && is_at_stake(&it.value));
+        BTreeSet::from_iter(installed.map(Manifest::qualified_name))
     };
-    let usual = data(assumed.release());
     // A chart that fails in a version does not run there.
-    let mut others = [OLDEST_CLUSTER, Version::NEWEST.release()].into_iter().filter_map(data);
-    if others.any(|other| Some(other) != usual) {
+    let mut others = [OLDEST_CLUSTER, Version::NEWEST.release()].into_iter().filter_map(|version| {
+        let flags = [&[format!("--kube-version={version}")], &release.flags[..]].concat();
+        Rendering::new(context, release, assumed, &flags).locate().ok()
+    });
+    if others.any(|other| data(&other) != data(build)) {
         build.opaque(Opaque::Apis, Vec::new());
     }
 }
 
-/// Returns whether two renderings of a Secret have different values. A certificate can be issued again.
-fn is_regenerated(first: &Value, second: &Value) -> bool {
-    type_of(first).2 == "Secret"
-        && qualified_name(first) == qualified_name(second)
-        && first.str_at(&["type"]) != Some("kubernetes.io/tls")
-        && ["data", "stringData"].iter().any(|key| first.get(key) != second.get(key))
+/// Returns whether a Secret lacks a value that it has in another rendering. A certificate can be issued again.
+fn has_other_values(secret: &Manifest, others: &[Manifest]) -> bool {
+    if secret.kind() != "Secret" || secret.value.str_at(&["type"]) == Some("kubernetes.io/tls") {
+        return false;
+    }
+    let Some(other) = others.iter().find(|other| other.qualified_name() == secret.qualified_name()) else {
+        return false;
+    };
+    let [own, other] = [secret, other].map(|manifest| lookup::stored(&manifest.value));
+    entries(&other, &["data"]).any(|(key, value)| own.at(&["data", key]) != Some(value))
 }
 
 /// Marks the objects that end with their revision. For a review, it also adds those that differ in the next one.
@@ -193,7 +198,7 @@ fn add_conditional(rendering: Rendering<'_>, apis: &[String], build: &mut Build)
     let Some(conditional) = variant(rendering, &title, Opaque::Apis, build) else { return };
     let remaining: HashSet<_> = conditional.manifests.iter().map(Manifest::qualified_name).collect();
     let mut installed = build.manifests.iter().filter(|manifest| manifest.phase <= Some(Phase::Install));
-    if installed.any(|manifest| is_data(&manifest.value) && !remaining.contains(&manifest.qualified_name())) {
+    if installed.any(|manifest| is_at_stake(&manifest.value) && !remaining.contains(&manifest.qualified_name())) {
         build.opaque(Opaque::Apis, Vec::new());
     }
     let known: HashSet<_> = build.manifests.iter().map(Manifest::qualified_name).collect();
@@ -216,8 +221,8 @@ struct Rendering<'a> {
     inspects_record: bool,
     reads_revision: bool,
     reads_version: bool,
-    /// A digest of the chart and the values, if the chart generates values and cannot look up the earlier ones.
-    random_inputs: Option<String>,
+    /// The objects that `lookup` can return, if it is simulated.
+    installed: Option<&'a [Manifest]>,
     /// The value of `.Release.Revision`, unless it is 1.
     revision: Option<u32>,
     /// The dependencies that were left out.
@@ -242,7 +247,7 @@ impl<'a> Rendering<'a> {
             inspects_record: false,
             reads_revision: false,
             reads_version: false,
-            random_inputs: None,
+            installed: None,
             revision: None,
             missing: Vec::new(),
             faults: Vec::new(),
@@ -250,6 +255,14 @@ impl<'a> Rendering<'a> {
             facts: BTreeSet::new(),
             build: Build::default(),
         }
+    }
+
+    /// Returns the located objects, or the reasons why there are none.
+    fn locate(mut self) -> Result<Build, Vec<Finding>> {
+        let Some(manifests) = self.run() else { return Err(self.build.findings) };
+        let mut located = Build::default();
+        locate::add(self.context, self.release, self.version, manifests, &mut located);
+        Ok(located)
     }
 
     /// Returns the objects, or records why there are none.
@@ -313,9 +326,24 @@ impl<'a> Rendering<'a> {
         let temporary = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
         let (root, mut command) = (temporary.path(), Command::new(helm));
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
-        let staged = self.stage(chart, root)?;
-        let templates = LazyCell::new(|| lookup::templates(&staged));
-        let reads = if self.inspects_chart { lookup::Reads::of(&templates) } else { Default::default() };
+        let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
+        let mut staged = self.stage(chart, root)?;
+        if self.revision.is_some() || self.installed.is_some() {
+            staged = contents::copy(&staged, |files| {
+                files.extend(self.revision.map(revision::template));
+                self.installed.inspect(|installed| lookup::simulate(files, installed, &release.name, namespace));
+            })?;
+        }
+        let layers: Vec<_> = release.values.iter().map(|layer| self.values(layer, chart)).collect::<Result<_, _>>()?;
+        let templates = LazyCell::new(|| contents::templates(&staged));
+        let mut reads = lookup::Reads::default();
+        if self.inspects_chart || self.installed.is_some() {
+            let defaults = contents::read(&staged, &|name| files::name(Path::new(name)) == "values.yaml");
+            reads = lookup::Reads::of(&templates, defaults.iter().chain(&layers).map(|(_, text)| &text[..]));
+        }
+        if self.installed.is_some() && reads.calls_lookup {
+            return Err(RunError::Failed("a string that `tpl` renders calls `lookup`".to_owned()));
+        }
         // Argo CD has no access to the cluster either, but Flux does.
         let reads_cluster = release.upgrade_flags.is_some() && reads.calls_lookup;
         if reads_cluster {
@@ -326,11 +354,10 @@ impl<'a> Rendering<'a> {
             let defaults = release.file_of_chart(context, "values.yaml").unwrap_or_default();
             self.reads_revision = revision::is_read(release, &defaults, &templates);
         }
-        if let Some(number) = self.revision {
-            revision::set(&staged, number)?;
+        if reads.is_random && self.inspects_chart {
+            self.build.random_inputs.insert(self.digest(&staged, &layers));
         }
         command.arg(&staged);
-        let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         // As a flag's value, the name cannot be taken for another flag.
         command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
         let (built_in, [defined, used]) = (capabilities::built_in(self.version), &context.custom_types);
@@ -338,22 +365,12 @@ impl<'a> Rendering<'a> {
         self.unknown_apis = reads.apis.into_iter().filter(|api| types.clone().all(|known| known != api)).collect();
         command.args(types.map(|entry| format!("--api-versions={entry}"))).args(self.flags);
         let mut copies = Vec::new();
-        let mut inputs = self.flags.concat().into_bytes();
-        for (index, layer) in release.values.iter().enumerate() {
-            let (path, (name, text)) =
-                (root.join(format!("{index}.yaml")).display().to_string(), self.values(layer, chart)?);
-            std::fs::write(&path, &text)?;
-            inputs.extend(text);
+        for (index, (name, text)) in layers.into_iter().enumerate() {
+            let path = root.join(format!("{index}.yaml")).display().to_string();
+            std::fs::write(&path, text)?;
             // Helm splits the flag at commas.
             command.arg(format!("--values=\"{}\"", path.replace('"', "\"\"")));
             copies.push((path, name));
-        }
-        if reads.is_random && !reads_cluster {
-            let files =
-                ["Chart.yaml", "values.yaml"].into_iter().filter_map(|name| release.file_of_chart(context, name));
-            inputs.extend(files.flatten().chain(templates.iter().flat_map(|(_, text)| text.bytes())));
-            inputs.extend(release.post_renderers.iter().flat_map(json::to_vec));
-            self.random_inputs = Some(cache::digest(&inputs));
         }
         let mut result = context.cache.run(&mut command, root);
         if result.as_ref().is_err_and(RunError::needs_network) {
@@ -374,6 +391,16 @@ impl<'a> Rendering<'a> {
             _ => {}
         }
         result.map_err(|error| copies.iter().fold(error, |error, (copy, name)| error.edit(|it| it.replace(copy, name))))
+    }
+
+    /// Returns a digest of the chart's files, the values and the settings.
+    fn digest(&self, staged: &Path, layers: &[contents::File]) -> String {
+        let is_committed = |name: &str| !self.context.is_ignored(&paths::canonical(staged.join(name)));
+        // The path of a dependency differs between a downloaded copy and one in `charts`.
+        let files = BTreeSet::from_iter(contents::read(staged, &is_committed).into_iter().map(|(_, content)| content));
+        let settings = [&self.release.name, &self.release.namespace].into_iter().chain(self.flags);
+        let texts = files.iter().chain(layers.iter().map(|(_, text)| text)).map(Vec::as_slice);
+        cache::digest(&Vec::from_iter(texts.chain(settings.map(String::as_bytes))).join(&0))
     }
 
     /// Links the chart into `root`, and returns its path there.

@@ -158,16 +158,54 @@ fn a_new_failure_of_helm_is_at_least_a_warning() {
 
 #[test]
 #[ignore = "needs kubectl"]
-fn the_deletion_of_a_deployer_with_excluded_files_is_not_compared() {
+fn an_exclusion_does_not_hide_the_deletion_of_deployed_data() {
+    let (listed, unlisted) = ("resources: [vars.yaml, claim.yaml]", "resources: [vars.yaml]");
+    let invalid = CLAIM.replace("accessModes", "modes");
+    let compare_excluding = |pattern: &str, files: &Files, edit| {
+        let roots = [repository(files), repository(&[files, &[edit]].concat())];
+        let excluding = |root: &TempDir| Sources { exclude: vec![pattern.parse().unwrap()], ..sources(root.path()) };
+        compare_sources(roots.each_ref().map(excluding))
+    };
     for deployer in [&*with_finalizer(APPLICATION), FLUX] {
-        let files = [("a.yaml", deployer), ("apps/vars.yaml", VARIABLES), ("apps/claim.yaml", CLAIM)];
-        for (edit, expected) in [(("a.yaml", CONFIG_MAP), &["warning"][..]), (("apps/b.yaml", CONFIG_MAP), &[])] {
-            let roots = [repository(&files), repository(&[&files[..], &[edit]].concat())];
-            let excluding =
-                |root: &TempDir| Sources { exclude: vec!["claim.yaml".parse().unwrap()], ..sources(root.path()) };
-            let report = compare_sources(roots.each_ref().map(excluding));
-            assert_eq!(severities(&report, "--exclude leaves out"), expected, "{report}");
+        let plain = [("a.yaml", deployer), ("apps/vars.yaml", VARIABLES), ("apps/claim.yaml", CLAIM)];
+        let built = [&plain[..], &[("apps/kustomization.yaml", listed)]].concat();
+        for (files, pattern) in [(&plain[..], "claim.yaml"), (&built, "claim.yaml"), (&plain, "apps"), (&built, "apps")]
+        {
+            for (edit, expected) in [
+                (("a.yaml", CONFIG_MAP), &["warning"][..]),
+                (("apps/claim.yaml", CONFIG_MAP), &["warning"]),
+                (("apps/kustomization.yaml", unlisted), &["warning"]),
+                (("apps/claim.yaml", &invalid), &[]),
+            ] {
+                let report = compare_excluding(pattern, files, edit);
+                assert_eq!(severities(&report, "data loss"), expected, "{pattern} {edit:?}: {report}");
+                expect(&report, r#""severity":"error""#, false);
+            }
         }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_excluded_chart_is_still_compared() {
+    let template = format!("{{{{ if not .Values.off }}}}\n{CLAIM}{{{{ end }}}}");
+    let releases = [RELEASE.to_owned(), format!("{RELEASE}  values: {{off: true}}").replace("off:", "'off':")];
+    let roots = releases.map(|release| repository(&[CHART, ("release.yaml", &release), (TEMPLATE, &template)]));
+    for pattern in ["chart", "a.yaml"] {
+        let excluding = |root: &TempDir| Sources { exclude: vec![pattern.parse().unwrap()], ..sources(root.path()) };
+        expect(&compare_sources(roots.each_ref().map(excluding)), "data loss", true);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_edit_of_a_file_whose_objects_were_set_aside_is_not_compared() {
+    let broken = format!("{CLAIM}---\na: [");
+    let beside_build = [("kustomization.yaml", "resources: [a.yaml]"), ("a.yaml", CLAIM), ("other/b.yaml", CLAIM)];
+    for files in [&[("a.yaml", CLAIM), ("other/b.yaml", &*broken)][..], &beside_build] {
+        let report = review(files, &[("other/b.yaml", CONFIG_MAP)]);
+        assert_eq!(severities(&report, "not compared"), ["warning"], "{report}");
+        expect(&review(files, &[("a.yaml", &CLAIM.replace("1Gi", "2Gi"))]), "not compared", false);
     }
 }
 

@@ -254,3 +254,25 @@ fn an_application_that_leaves_a_root_chart_is_not_added() {
     expect(&report, "data loss", true);
     expect(&report, r#""action":"add""#, false);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_removed_overlay_is_renamed_only_if_no_other_environment_can_be_meant() {
+    let base =
+        [("base/kustomization.yaml", "resources: [a.yaml]"), ("base/a.yaml", CLAIM), ("envs/test/a.yaml", CONFIG_MAP)];
+    for (other, to, is_lost) in [
+        ("resources: [a.yaml]", "envs/test", true),
+        ("resources: [a.yaml]", "envs/live", false),
+        ("resources: [a.yaml, ../../base]", "envs/dev", true),
+        ("resources: [a.yaml, ../../base]", "envs/eu/prod", false),
+    ] {
+        let roots = ["envs/prod", to].map(|directory| {
+            let file = format!("{directory}/kustomization.yaml");
+            let overlay = format!("resources: [{}base]", "../".repeat(directory.split('/').count()));
+            repository(&[&base[..], &[("envs/test/kustomization.yaml", other), (&file, &overlay)]].concat())
+        });
+        let in_work_tree =
+            |root: &TempDir| Sources { work_tree: root.path().canonicalize().ok(), ..sources(root.path()) };
+        expect(&compare_sources(roots.each_ref().map(in_work_tree)), "data loss", is_lost);
+    }
+}

@@ -79,3 +79,27 @@ spec:
         }
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_values_of_an_instance_can_be_in_a_config_map() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: flux, namespace: flux-system}
+spec:
+  chartRef: {kind: OCIRepository, name: flux-instance}
+  valuesFrom: [{kind: ConfigMap, name: values}]
+  values: {instance: {sync: {url: 'https://git.example/fleet'}}}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: values, namespace: flux-system}
+data: {values.yaml: 'instance: {sync: {path: clusters/prod}}'}
+";
+    for location in LOCATIONS {
+        let review = |edit| review_with((location, release), &[edit]);
+        expect(&review(("README.md", "text")), r#""changes":[]"#, true);
+        expect(&review((".sourceignore", "clusters/prod/apps.yaml")), "data loss", true);
+        expect(&review(("clusters/prod/extra/a.yaml", CONFIG_MAP)), "namespace not specified", true);
+    }
+}

@@ -170,14 +170,18 @@ fn a_password_that_a_chart_generates_is_data() {
 fn an_upgrade_replaces_a_generated_password_unless_something_retains_it() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata:\n  password: {{ randAlphaNum 16 | b64enc }}";
     let looked_up = format!(r#"{{{{ $old := lookup "v1" "Secret" "shop" "s" }}}}{secret}"#);
+    let kept = looked_up.replace("{{ rand", "{{ ($old.data).password | default (rand").replace("b64enc", "b64enc)");
     let application = APPLICATION.replace("path: apps", "path: chart");
     let retaining = application.replace(
         "syncPolicy: {",
         "ignoreDifferences: [{kind: Secret, jsonPointers: [/data]}], syncPolicy: {syncOptions: [RespectIgnoreDifferences=true], ",
     );
-    for (deployer, template, is_lost) in
-        [(RELEASE, &*looked_up, false), (&application, &looked_up, true), (&retaining, secret, false)]
-    {
+    for (deployer, template, is_lost) in [
+        (RELEASE, &*kept, false),
+        (RELEASE, &looked_up, true),
+        (&application, &kept, true),
+        (&retaining, secret, false),
+    ] {
         let files = [CHART, ("release.yaml", deployer), (TEMPLATE, template)];
         expect(&review(&files, &[("chart/values.yaml", "tag: two")]), "generates new values", is_lost);
     }
@@ -216,13 +220,65 @@ fn the_defaults_of_a_chart_prove_nothing_about_other_values() {
 #[ignore = "needs helm"]
 fn any_upgrade_can_lose_data_that_depends_on_lookup() {
     let guard = r#"{{ if not (lookup "v1" "Secret" "shop" "s") }}"#;
-    let password =
-        "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: x{{ randAlphaNum 16 }} }\n";
-    let [old, new] = ["one", "two"].map(|tag| format!("{RELEASE}  values: {{image: {{tag: {tag}}}}}\n"));
-    for (object, is_unknown) in [(CLAIM, true), (password, true), (CONFIG_MAP, false)] {
-        let template = format!("{guard}\n{object}{{{{ end }}}}");
-        let report = review(&[CHART, ("release.yaml", &old), (TEMPLATE, &template)], &[("release.yaml", &new)]);
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}";
+    for (object, is_unknown, is_lost) in [
+        (CLAIM, true, false),
+        (namespace, true, false),
+        (DATABASE, true, false),
+        (PASSWORD, false, true),
+        (CONFIG_MAP, false, false),
+    ] {
+        let template = format!("{guard}\n{object}\n{{{{ end }}}}");
+        let report = review_image_bump(&[(TEMPLATE, &template)]);
         expect(&report, "not compared", is_unknown);
+        expect(&report, "data loss", is_lost);
+        expect(&review(&[CHART, ("release.yaml", RELEASE), (TEMPLATE, &template)], &[]), "warning\"}", false);
+    }
+}
+
+const DATABASE: &str = "{apiVersion: example.com/v1, kind: Database, metadata: {name: a}, spec: {storage: 1Gi}}";
+const PASSWORD: &str =
+    "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: x{{ randAlphaNum 16 }} }\n";
+
+fn review_image_bump(chart: &Files) -> String {
+    let [old, new] = ["one", "two"].map(|tag| format!("{RELEASE}  values: {{image: {{tag: {tag}}}}}\n"));
+    review(&[&[CHART, ("release.yaml", &old)], chart].concat(), &[("release.yaml", &new)])
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_that_looks_up_its_own_password_is_proven_to_keep_it() {
+    let helper = r#"{{- define "password" }}
+{{- $live := (lookup "v1" "Secret" .Release.Namespace (printf "%s" "NAME")).data -}}
+{{- if $live }}{{ $live.password }}{{ else if .Release.IsUpgrade }}{{ fail "no password" }}
+{{- else }}{{ randAlphaNum 16 | b64enc }}{{ end }}{{ end }}"#;
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata:\n  password: {{ include `password` . }}";
+    for (name, is_unknown) in [("s", false), ("other", true)] {
+        let report = review_image_bump(&[
+            ("chart/charts/common/Chart.yaml", "{apiVersion: v2, name: common, version: 1.0.0, type: library}"),
+            ("chart/charts/common/templates/_password.tpl", &helper.replace("NAME", name)),
+            ("chart/templates/claim.yaml", CLAIM),
+            (TEMPLATE, secret),
+        ]);
+        expect(&report, r#""severity":"warning""#, is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_value_can_be_a_template_that_calls_lookup() {
+    let guarded = format!("{{{{ if not (lookup `v1` `Secret` `shop` `s`) }}}}\n{CLAIM}{{{{ end }}}}");
+    let values = format!("extra: {guarded:?}");
+    let report = review_image_bump(&[(TEMPLATE, "{{ tpl .Values.extra . }}"), ("chart/values.yaml", &values)]);
+    expect(&report, "may depend on `lookup`", true);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_upgrade_deletes_any_data_that_only_the_installation_has() {
+    for object in [CLAIM, DATABASE, PASSWORD] {
+        let template = format!("{{{{ if .Release.IsInstall }}}}\n{object}\n{{{{ end }}}}");
+        expect(&review_image_bump(&[(TEMPLATE, &template)]), "data loss", true);
     }
 }
 
@@ -234,14 +290,19 @@ fn removing_a_second_copy_of_a_claim_deletes_nothing() {
 
 #[test]
 #[ignore = "needs helm"]
-fn a_post_renderer_causes_an_upgrade_although_the_rendering_is_cached() {
-    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData:\n  password: x{{ randAlphaNum 16 }}";
+fn each_input_of_a_release_causes_an_upgrade_although_the_rendering_is_cached() {
     let cache = tempfile::tempdir().unwrap();
-    let roots = [1, 2].map(|tag| {
-        let release = format!("{RELEASE}  postRenderers: [{{kustomize: {{images: [{{name: a, newTag: v{tag}}}]}}}}]");
-        repository(&[CHART, ("release.yaml", &release), (TEMPLATE, secret)])
-    });
-    let cached =
-        |root: &TempDir| Sources { cache: Some(cache.path().into()), caches_builds: true, ..sources(root.path()) };
-    expect(&compare_sources(roots.each_ref().map(cached)), "generates new values", true);
+    let with = |setting: &str| format!("{RELEASE}  {setting}");
+    let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, PASSWORD), ("chart/files/a.conf", "a")];
+    for (edit, is_upgraded) in [
+        (("release.yaml", &*with("postRenderers: [{kustomize: {images: [{name: a, newTag: v2}]}}]")), true),
+        (("release.yaml", &with("commonMetadata: {labels: {a: b}}")), true),
+        (("chart/files/a.conf", "b"), true),
+        (("release.yaml", &with("interval: 1h")), false),
+    ] {
+        let roots = [repository(&files), repository(&[&files[..], &[edit]].concat())];
+        let cached =
+            |root: &TempDir| Sources { cache: Some(cache.path().into()), caches_builds: true, ..sources(root.path()) };
+        expect(&compare_sources(roots.each_ref().map(cached)), "generates new values", is_upgraded);
+    }
 }

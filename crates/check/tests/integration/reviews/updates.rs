@@ -132,11 +132,25 @@ fn a_deployer_that_starts_to_replace_is_rejected_by_an_unchanged_claim() {
 }
 
 #[test]
-fn any_sync_replaces_an_unchanged_claim() {
-    for (options, is_rejected) in [("Replace=true", true), ("Replace=true, ApplyOutOfSyncOnly=true", false)] {
+fn a_claim_that_each_sync_fails_to_replace_is_no_fault_of_another_change() {
+    for (options, expected) in [("Replace=true", &["note"][..]), ("Replace=true, ApplyOutOfSyncOnly=true", &[])] {
         let files = [("shop.yaml", &*with_sync_options(options)), ("apps/a.yaml", CLAIM)];
-        expect(&review(&files, &[]), r#""severity":"error""#, false);
-        expect(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), r#""severity":"error""#, is_rejected);
+        for edits in [&[][..], &[("apps/b.yaml", CONFIG_MAP)]] {
+            let report = review(&files, edits);
+            assert_eq!(severities(&report, "also removes the fields"), expected, "{report}");
+        }
+    }
+}
+
+#[test]
+fn a_forced_update_keeps_a_claim_only_if_the_server_accepts_it() {
+    let limit = "{apiVersion: v1, kind: LimitRange, metadata: {name: a}, spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 1Gi}}]}}";
+    let application = with_sync_options("Force=true");
+    for (old, is_lost) in [("2Gi", true), ("-1", true), ("1Mi", false)] {
+        let files = [("shop.yaml", &*application), ("apps/a.yaml", &CLAIM.replace("1Gi", old)), ("apps/b.yaml", limit)];
+        let report = review(&files, &[("apps/a.yaml", CLAIM)]);
+        expect(&report, "data loss", is_lost);
+        expect(&report, "recreate\"", old == "2Gi");
     }
 }
 
