@@ -14,6 +14,7 @@ use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
 use crate::review::loss::is_data;
+use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -243,22 +244,25 @@ impl<'a> Search<'a> {
             }
             self.deployments.settle_releases();
             if self.context.sources.reviews && !has_values {
-                charts.into_iter().for_each(|chart| self.doubt_defaults(chart));
+                self.doubt_defaults(&charts);
             }
         }
     }
 
     /// Makes the edits of a chart unknown if its defaults hide a claim, or if a file that nothing reads looks like its values.
-    fn doubt_defaults(&mut self, chart: &Path) {
-        let roots = self.roots.iter().filter(|root| root.file == chart.join("Chart.yaml"));
-        let manifests = roots.flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
-        let hides_claims = standalone::hides_claims(chart, manifests.map(|manifest| &manifest.value));
+    fn doubt_defaults(&mut self, charts: &[&PathBuf]) {
         let covered = self.deployments.covered();
         let unread = self.files.iter().filter(|file| file.content.is_err() && !covered.contains(&file.path));
-        let values = standalone::possible_values(chart, unread.map(|file| file.path.as_path()));
-        if hides_claims || !values.is_empty() {
-            let inputs = [chart.to_owned()].into_iter().chain(values).map(|path| self.context.names.of(&path).into());
-            self.rest.opaque(Opaque::Defaults, inputs.collect());
+        let candidates = LazyCell::new(|| standalone::keys_outside_charts(unread.map(|file| file.path.as_path())));
+        for &chart in charts {
+            let roots = self.roots.iter().filter(|root| root.file == chart.join("Chart.yaml"));
+            let manifests = roots.flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
+            let hides_claims = standalone::hides_claims(chart, manifests.map(|manifest| &manifest.value));
+            let values = standalone::possible_values(chart, &candidates);
+            if hides_claims || !values.is_empty() {
+                let inputs = [chart.as_path()].into_iter().chain(values).map(|path| self.context.names.of(path).into());
+                self.rest.opaque(Opaque::Defaults, inputs.collect());
+            }
         }
     }
 

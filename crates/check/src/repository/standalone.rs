@@ -67,19 +67,20 @@ pub(super) fn hides_claims<'a>(chart: &Path, mut objects: impl Iterator<Item = &
             .any(|it| type_of(it).2 == "PersistentVolumeClaim" || it.at(&["spec", "volumeClaimTemplates"]).is_some())
 }
 
-/// Returns the files outside any chart in which most keys are values of this one.
-pub(super) fn possible_values<'a>(chart: &Path, files: impl Iterator<Item = &'a Path>) -> Vec<PathBuf> {
+/// Returns the files that are outside any chart, with their top-level keys.
+pub(super) fn keys_outside_charts<'a>(files: impl Iterator<Item = &'a Path>) -> Vec<(&'a Path, Vec<String>)> {
+    let outside = files.filter(|file| !file.ancestors().any(|directory| directory.join("Chart.yaml").is_file()));
+    outside.map(|file| (file, entries(&helm::read(file), &[]).map(|(key, _)| key.to_owned()).collect())).collect()
+}
+
+/// Returns the files in which most keys are values of a chart.
+pub(super) fn possible_values<'a>(chart: &Path, files: &[(&'a Path, Vec<String>)]) -> Vec<&'a Path> {
     let defaults = helm::read(&chart.join("values.yaml"));
     let read = Vec::from_iter(templates(chart).flat_map(|text| Vec::from_iter(value_paths(&text))));
     let is_value =
         |key: &str| defaults.get(key).is_some() || read.iter().any(|path| path.starts_with(&format!(".{key}.")));
-    let fits = |file: &&Path| {
-        let (known, others): (Vec<_>, Vec<_>) =
-            entries(&helm::read(file), &[]).map(|(key, _)| is_value(key)).partition(|it| *it);
-        !known.is_empty() && known.len() >= others.len()
-    };
-    let outside = files.filter(|file| !file.ancestors().any(|directory| directory.join("Chart.yaml").is_file()));
-    outside.filter(fits).map(Path::to_owned).collect()
+    let fits = |keys: &[String]| !keys.is_empty() && 2 * keys.iter().filter(|key| is_value(key)).count() >= keys.len();
+    files.iter().filter(|(_, keys)| fits(keys)).map(|(file, _)| *file).collect()
 }
 
 /// Returns whether the `values.yaml` of a chart is missing or empty.
