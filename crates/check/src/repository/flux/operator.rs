@@ -4,16 +4,19 @@
 
 use super::OWN_SOURCE;
 use crate::input::origin::Origin;
-use crate::input::{Manifest, type_of};
+use crate::input::{Manifest, files, type_of};
 use crate::repository::fields::{given, list, text};
+use crate::repository::plan::kustomization_file;
 use crate::repository::references::{References, data, reference};
-use crate::repository::{Context, kustomize, paths};
+use crate::repository::{Context, helm, kustomize, paths};
 use object::{Value, map, yaml};
 use std::borrow::Cow;
+use std::path::Path;
 
 /// Returns whether an object declares a FluxInstance that syncs a directory, and is not the output of a chart.
 pub(in crate::repository) fn syncs(context: &Context<'_>, manifest: &Manifest) -> bool {
-    let Some(sync) = instance_spec(manifest).and_then(|spec| spec.get("sync")) else { return false };
+    let complete = with_all_values(manifest, &References::default());
+    let Some(sync) = instance_spec(&complete).and_then(|spec| spec.get("sync")) else { return false };
     // The root of an artifact can be any directory of the repository.
     let has_path = source_kind(sync) == "GitRepository" || paths::within(text(sync, &["path"])).file_name().is_some();
     has_path
@@ -52,9 +55,11 @@ pub(in crate::repository) fn sync_objects(
 /// Merges the values that a HelmRelease takes from ConfigMaps into its inline ones, if they configure an instance.
 fn with_all_values<'a>(manifest: &'a Manifest, references: &References) -> Cow<'a, Manifest> {
     let layer = |entry: &Value| {
-        let source = references.closest(reference(entry, manifest.value.namespace()), manifest).pop()?;
         let wanted = given(entry, &["valuesKey"]).unwrap_or("values.yaml");
-        let text = data(&source.value).find(|(key, _)| *key == wanted)?.1?;
+        let text = match references.closest(reference(entry, manifest.value.namespace()), manifest).pop() {
+            Some(source) => data(&source.value).find(|(key, _)| *key == wanted)?.1?,
+            None => generated_beside(manifest, text(entry, &["name"]), wanted)?,
+        };
         yaml::parse(text.as_bytes()).ok().filter(|values| values.get("instance").is_some())
     };
     let is_layer = |entry: &&Value| text(entry, &["kind"]) == "ConfigMap" && entry.get("targetPath").is_none();
@@ -70,6 +75,18 @@ fn with_all_values<'a>(manifest: &'a Manifest, references: &References) -> Cow<'
     let mut complete = manifest.clone();
     complete.value.set_at(&["spec", "values"], values);
     Cow::Owned(complete)
+}
+
+/// Returns a key of the ConfigMap that the kustomization beside an object generates from a file. The roots are chosen
+/// before that is built.
+fn generated_beside(manifest: &Manifest, name: &str, key: &str) -> Option<String> {
+    let directory = Path::new(manifest.file()).parent()?;
+    let kustomization = helm::read(&kustomization_file(directory)?);
+    let generator = list(&kustomization, &["configMapGenerator"]).iter().find(|it| text(it, &["name"]) == name)?;
+    let written = list(generator, &["files"]).iter().filter_map(Value::as_str);
+    let mut keyed = written.map(|file| file.split_once('=').unwrap_or((files::name(Path::new(file)), file)));
+    let file = directory.join(keyed.find(|(own, _)| *own == key)?.1);
+    file.is_file().then(|| std::fs::read_to_string(file).ok())?
 }
 
 /// Returns the objects of one FluxInstance, or `None` if its patches cannot be applied.

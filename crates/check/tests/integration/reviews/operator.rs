@@ -103,3 +103,34 @@ data: {values.yaml: 'instance: {sync: {path: clusters/prod}}'}
         expect(&review(("clusters/prod/extra/a.yaml", CONFIG_MAP)), "namespace not specified", true);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn moving_the_values_of_an_instance_to_a_generator_deletes_nothing() {
+    let values = "{instance: {sync: {url: 'https://git.example/fleet', path: clusters/prod}}}";
+    let release = |field: &str| {
+        format!(
+            "{{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {{name: flux, namespace: flux-system}},
+            spec: {{chartRef: {{kind: OCIRepository, name: flux-instance}}, {field}}}}}"
+        )
+    };
+    let generator = "configMapGenerator: [{name: values, namespace: flux-system, files: [values.yaml=own.yaml]}]";
+    let build = format!("resources: [instance.yaml]\ngeneratorOptions: {{disableNameSuffixHash: true}}\n{generator}");
+    let edits = [
+        ("flux/instance.yaml", &*release("valuesFrom: [{kind: ConfigMap, name: values}]")),
+        ("flux/kustomization.yaml", &build),
+        ("flux/own.yaml", values),
+    ];
+    let parent = FLUX.split_once("  targetNamespace").unwrap().0.replace("namespace: shop", "namespace: flux-system");
+    let parent = parent + "  sourceRef: {kind: GitRepository, name: flux-system}\n";
+    let files = [
+        ("clusters/prod/apps.yaml", &*parent),
+        ("apps/a.yaml", &CLAIM.replace("metadata: {", "metadata: {namespace: shop, ")),
+        ("apps/flux.yaml", &parent.replace("name: apps", "name: flux").replace("./apps", "./flux")),
+        ("flux/instance.yaml", &release(&format!("values: {values}"))),
+        ("flux/kustomization.yaml", "resources: [instance.yaml]"),
+    ];
+    let report = review(&files, &edits);
+    expect(&report, "data loss", false);
+    expect(&report, "not compared: Kustomization", false);
+}
