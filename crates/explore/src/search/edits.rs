@@ -188,7 +188,7 @@ impl History<'_> {
                         return Ok((Coverage::Finding, right_steps));
                     }
                     Some(_) => coverage = Coverage::Inconclusive,
-                    None => self.hint(&actions[..step], run, &tolerated),
+                    None => self.note_tolerated(&actions[..step], run, &tolerated),
                 },
                 Comparison::Unproved(symptom) => {
                     self.search.note_unproved(&symptom, &format!("after `{}`", Sequence::describe(&actions[..step])));

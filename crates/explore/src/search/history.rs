@@ -7,8 +7,8 @@ use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
 use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Symptom, is_within};
-use crate::workloads::{has_unready_pods, kept_templates};
+use crate::state::{Baseline, Checkpoint, Object, Symptom};
+use crate::workloads::has_unready_pods;
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
 use parking_lot::Mutex;
@@ -28,8 +28,8 @@ pub(super) struct History<'a> {
     pub deadline: Duration,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
-    /// The differences that have a hint.
-    hinted: Mutex<BTreeSet<Symptom>>,
+    /// The differences that have a hint or a doubt.
+    pub hinted: Mutex<BTreeSet<Symptom>>,
 }
 
 /// The final states of new clusters that have taken the same steps.
@@ -139,7 +139,7 @@ impl<'a> History<'a> {
                 Comparison::Compared { wrong, tolerated } => match wrong.first() {
                     Some(symptom) if !is_enabled => warn(symptom, "which --oracle history reports"),
                     Some(symptom) if self.confirm(actions, &runs[0], symptom)? => return Ok(Some(actions.len())),
-                    None if !search.checks.oracles.is_empty() => self.hint(actions, &runs[0], &tolerated),
+                    None if !search.checks.oracles.is_empty() => self.note_tolerated(actions, &runs[0], &tolerated),
                     _ => {}
                 },
                 Comparison::Unproved(symptom) if is_enabled => {
@@ -252,71 +252,6 @@ impl<'a> History<'a> {
         let known =
             runs.iter().flat_map(|run| run.checkpoints.iter().take(first_versions)).flat_map(problems).collect();
         !problems(state).is_subset(&known)
-    }
-
-    /// Reports what may be intended about the last of some steps.
-    pub fn hint(&self, actions: &[Action], run: &Recording, tolerated: &[Symptom]) {
-        let (step, steps) = (actions.len(), Sequence::describe(actions));
-        let random = reference::guide(&self.given.runs.read_recursive(), None).baseline.masked();
-        let [before, after] = [&run.checkpoints[step - 1], &run.checkpoints[step]];
-        for (workload, input) in kept_templates(before, after) {
-            // A checksum that covers a generated value differs in every cluster, so only its own history can show its state.
-            let checksums = random.iter().filter(|(name, _)| name.stands_for(workload));
-            let mut checksums = checksums.filter_map(|(_, field)| field.as_deref());
-            if let Some(field) = checksums.find(|field| is_within(field, "spec.template.metadata")) {
-                let message = format!(
-                    "{input} changes after `{steps}`, but the random {field} of {workload} does not, so its Pods may \
-                    keep the previous data; --ignore that field if it is no checksum of them"
-                );
-                self.search.doubt(Some(Limit::MissingWork), message);
-            }
-        }
-        let is_new = |symptom: &&Symptom| self.hinted.lock().insert((*symptom).clone());
-        let is_checked = self.search.checks.oracles.contains(&Oracle::History);
-        let may_be_omitted =
-            |symptom: &&Symptom| is_checked && inputs::may_be_omitted(symptom, tolerated, &run.checkpoints[..=step]);
-        for symptom in tolerated.iter().filter(may_be_omitted).filter(is_new) {
-            let message =
-                format!("the operator may have omitted work after `{steps}`: unlike in a new cluster, {symptom}");
-            self.search.doubt(Some(Limit::Unverified), message);
-        }
-        let hints = &mut self.search.outcome.lock().hints;
-        for (workload, _) in after.renewed.iter().filter(|(_, path)| path == Object::TEMPLATE) {
-            if !after.updated.iter().any(|(id, path)| id == workload && is_within(path, Object::TEMPLATE)) {
-                hints
-                    .insert(format!("{workload} replaces its Pods only for a new time, UUID or order in its template"));
-            }
-        }
-        let mut objects = BTreeSet::new();
-        // A deleted Job is compared too, but it is not left behind.
-        let exists = |(id, _): (&Id, usize)| after.objects.iter().any(|object| id.stands_for(&object.id));
-        let shown = tolerated.iter().filter(|symptom| symptom.surplus().is_none_or(exists));
-        let shown = shown.filter(|symptom| objects.insert(symptom.object())).filter(is_new);
-        hints.extend(shown.map(|symptom| format!("after `{steps}`, unlike in a new cluster: {symptom}")));
-        let Some(action) = actions.last().filter(|action| matches!(action.step, Step::Apply(_))) else { return };
-        for claim in reference::losses_in(run, step).iter().flat_map(Losses::destroyed_claims) {
-            let deletion = Symptom::Deleted { object: claim.stable_id() };
-            hints.extend(is_new(&&deletion).then(|| format!("after `{steps}`, {deletion} with its data")));
-        }
-        for object in after.deleted.iter().filter(|old| !old.has_content() && old.id.builtin_kind() != "Job") {
-            if after.created.iter().any(|new| new.id == object.id)
-                && before.objects.iter().any(|it| it.uid == object.uid)
-            {
-                let deletion = Symptom::Deleted { object: object.id.clone() };
-                hints.extend(is_new(&&deletion).then(|| format!("after `{steps}`, {deletion} and created again")));
-            }
-        }
-        for (secret, path) in reference::losses_in(run, step).iter().flat_map(Losses::overwritten) {
-            for old in before.objects.iter().filter(|old| old.id == *secret && old.exact.is_certificate(path)) {
-                let change = Symptom::Regenerated { object: old.stable_id(), field: path[1..].to_owned() };
-                hints.extend(is_new(&&change).then(|| format!("after `{steps}`, {change}, which is a certificate")));
-            }
-        }
-        if actions[..step - 1].iter().all(|earlier| earlier.edit.is_none())
-            && !inputs::has_effect(action, &run.checkpoints[step - 1], &run.checkpoints[step])
-        {
-            hints.insert(format!("the operator changes nothing after `{action}`"));
-        }
     }
 
     /// Reports a symptom that `first` has after the last of some steps if it repeats, with the fewest steps that show it.

@@ -3,6 +3,7 @@
 mod edits;
 mod history;
 mod limits;
+mod tolerated;
 
 use crate::checks::Strictness;
 use crate::evidence::{is_setback, never_ready};

@@ -1,8 +1,7 @@
 //! Traces the values of Secrets to the objects from which they were copied.
 
 use super::loss::is_secret_value;
-use super::object::keys;
-use super::{Id, differing, flatten};
+use super::{Id, differing, flatten, keys};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use data_encoding::HEXLOWER;

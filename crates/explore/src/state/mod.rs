@@ -6,6 +6,7 @@ mod copies;
 mod data;
 mod exact;
 mod generated;
+mod id;
 mod ignore;
 mod loss;
 mod names;
@@ -14,27 +15,34 @@ mod order;
 mod outline;
 mod readiness;
 mod relation;
+mod rules;
 mod skipped;
 mod symbols;
 mod symptom;
 mod variation;
 mod view;
+mod volatile;
 
 pub(crate) use baseline::{Baseline, Checkpoint, Version};
 pub(crate) use claims::mentions_volume;
 pub(crate) use data::DataFields;
 pub(crate) use exact::quotes;
+pub use id::Id;
 pub use ignore::Ignore;
 pub(crate) use loss::{Losses, is_secret_value};
-pub use object::Id;
-pub(crate) use object::{Change, Object, Rules, is_lock, is_volatile, items, text};
+pub(crate) use object::{Change, Object, is_lock};
 pub(crate) use order::ORDER;
 pub(crate) use readiness::Readiness;
+pub(crate) use rules::Rules;
 pub(crate) use symbols::Symbols;
 pub use symptom::Symptom;
+pub(crate) use volatile::is_volatile;
 
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The fields that identify the items of a list.
+const LIST_KEYS: [&str; 3] = ["name", "type", "mountPath"];
 
 /// The scalars of an object by their paths, such as `.spec.ports.0.name`.
 pub type Fields = BTreeMap<String, Value>;
@@ -69,6 +77,22 @@ pub fn differing<'a, K: Ord, V: PartialEq>(
 ) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> {
     let keys = first.keys().chain(second.keys().filter(|key| !first.contains_key(key)));
     keys.map(|key| (key, first.get(key), second.get(key))).filter(|(_, first, second)| first != second)
+}
+
+/// Returns a key for each item of a list, if a field identifies them.
+fn keys(list: &[Value]) -> Option<Vec<&str>> {
+    LIST_KEYS.iter().find_map(|field| {
+        let keys: Vec<&str> = list.iter().map(|item| item[field].as_str()).collect::<Option<_>>()?;
+        (keys.iter().collect::<BTreeSet<_>>().len() == keys.len()).then_some(keys)
+    })
+}
+
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(crate) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// Returns whether a field is one in which an operator may record its progress.

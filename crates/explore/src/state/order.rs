@@ -1,6 +1,6 @@
 //! Records the order of the lists whose items are compared by name, where that order has a meaning.
 
-use super::object::keys;
+use super::keys;
 use super::{Fields, is_within};
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Separates the versions of one text in several runs into the words on which they agree, and the parts that vary.
 
 use super::exact::MIN_QUOTE;
-use super::object::{TIME_PATTERN, UUID_PATTERN};
+use super::volatile::{TIME_PATTERN, UUID_PATTERN};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

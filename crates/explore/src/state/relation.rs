@@ -91,7 +91,8 @@ fn any_pair(text: &[u8], source: &[u8], test: fn(&Pem, &Pem) -> Option<bool>) ->
         let start = memmem::find(value, b"-----BEGIN ").unwrap_or(value.len());
         Vec::from_iter(Pem::iter_from_buffer(&value[start..]).map_while(Result::ok))
     };
-    blocks(text).iter().any(|own| blocks(source).iter().any(|other| test(own, other) == Some(true)))
+    let own = blocks(text);
+    !own.is_empty() && blocks(source).iter().any(|other| own.iter().any(|own| test(own, other) == Some(true)))
 }
 
 fn is_key_of(certificate: &Pem, key: &Pem) -> Option<bool> {

@@ -3,7 +3,8 @@
 //! The address of a Service is random, but `<address of Service default/db>` is not. An empty or outdated copy then
 //! differs from the references like any other field.
 
-use super::object::{UUID_PATTERN, has_generated_name, is_derived};
+use super::object::{has_generated_name, is_derived};
+use super::volatile::UUID_PATTERN;
 use super::{Id, items, text};
 use crate::checks::Strictness;
 use base64::Engine;

@@ -5,9 +5,10 @@
 
 use super::exact::MIN_QUOTE;
 use super::loss::is_secret_value;
-use super::object::{mask, uuids, volatile_parts};
 use super::outline::{Outline, PLACEHOLDER, Slot, tokens};
+use super::rules::mask;
 use super::view::{View, shown};
+use super::volatile::{uuids, volatile_parts};
 use super::{Id, Object, Readiness, Symptom, is_bookkeeping, is_within, text};
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
