@@ -1,13 +1,14 @@
 //! Reads the settings with which a container can select its data: its command, its environment and its files.
 
-use crate::references;
 use crate::repository::fields::{entries, given, list, text};
 use object::{Value, json};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Parts of the names of the settings that locate data, even if their value is outside any volume.
 const DATA_WORDS: [&str; 8] = ["data", "db", "dir", "folder", "home", "root", "stor", "volume"];
+/// The ends of the names of the settings whose value is a path, even if it has no slash.
+const PATH_ENDINGS: [&str; 5] = ["dir", "directory", "folder", "path", "pgdata"];
 /// The starts of the lines that a configuration file ignores.
 const COMMENTS: [&str; 3] = ["#", ";", "//"];
 /// The limits of [`Settings::expand`], because variables that repeat each other grow exponentially.
@@ -20,6 +21,7 @@ pub(super) struct Settings {
     environment: BTreeMap<String, String>,
     /// Its command line, its working directory and the files of its ConfigMaps, by name.
     texts: Vec<(String, String)>,
+    working_directory: PathBuf,
 }
 
 /// A path or a file name in a setting.
@@ -39,7 +41,11 @@ impl Settings {
         config_map: impl Fn(&str) -> Option<&'a Value>,
     ) -> Settings {
         let data = |name: &str| config_map(name).into_iter().flat_map(|it| entries(it, &["data"]));
-        let mut settings = Settings { environment: BTreeMap::new(), texts: Vec::new() };
+        let mut settings = Settings {
+            environment: BTreeMap::new(),
+            texts: Vec::new(),
+            working_directory: text(container, &["workingDir"]).into(),
+        };
         for source in list(container, &["envFrom"]) {
             for (key, value) in data(text(source, &["configMapRef", "name"])) {
                 let name = format!("{}{key}", text(source, &["prefix"]));
@@ -64,9 +70,14 @@ impl Settings {
         settings.texts.push(("workingDir".to_owned(), text(container, &["workingDir"]).to_owned()));
         for mount in list(container, &["volumeMounts"]) {
             let volumes = list(spec, &["volumes"]).iter().filter(|it| it.get("name") == mount.get("name"));
-            let inputs = volumes.flat_map(|it| references::inputs("", it, "")).filter(|it| it.target[0] == "ConfigMap");
-            let files = inputs.flat_map(|input| data(input.target[2]));
-            settings.texts.extend(files.map(|(key, file)| (key.to_owned(), text(file, &[]).to_owned())));
+            let sources = volumes.flat_map(|volume| list(volume, &["projected", "sources"]).iter().chain([volume]));
+            let sub_path = settings.expand(given(mount, &["subPathExpr"]).unwrap_or(text(mount, &["subPath"])));
+            for source in sources.filter_map(|source| source.get("configMap")) {
+                for (key, content) in data(text(source, &["name"])) {
+                    let names = file_names(source, key, &sub_path, text(mount, &["mountPath"]));
+                    settings.texts.extend(names.into_iter().map(|name| (name, text(content, &[]).to_owned())));
+                }
+            }
         }
         settings.texts.sort();
         settings.texts.dedup();
@@ -93,8 +104,14 @@ impl Settings {
                 let words = line.split(|c: char| !c.is_alphanumeric() && !"/._-".contains(c));
                 let mut previous = "";
                 for word in words.filter(|word| !word.is_empty()) {
-                    let name = || [name.clone(), previous.to_owned()];
-                    locations.extend(path_in(word).map(|path| Location { name: name(), path: path.into() }));
+                    let setting = if word == line { name } else { previous };
+                    let is_relative = names_path(setting) && !word.starts_with(['-', '/']);
+                    let path = if is_relative {
+                        Some(self.working_directory.join(word))
+                    } else {
+                        path_in(word).map(PathBuf::from)
+                    };
+                    locations.extend(path.map(|path| Location { name: [name.clone(), previous.to_owned()], path }));
                     previous = if path_in(word).is_none() && !word.starts_with("//") { word } else { "" };
                 }
             }
@@ -109,6 +126,24 @@ impl Location {
         let name = self.name.iter().rfind(|part| !part.is_empty()).map(|part| part.to_lowercase()).unwrap_or_default();
         DATA_WORDS.iter().any(|word| name.contains(word))
     }
+}
+
+/// Returns the names of the files under which a mount shows one key of a ConfigMap. `source` selects the keys.
+fn file_names(source: &Value, key: &str, sub_path: &str, mount_path: &str) -> Vec<String> {
+    let paths = match list(source, &["items"]) {
+        [] => vec![key],
+        items => items.iter().filter(|item| text(item, &["key"]) == key).map(|item| text(item, &["path"])).collect(),
+    };
+    let name = |path: &str| {
+        let mounted = Path::new(mount_path).join(Path::new(path).strip_prefix(sub_path).ok()?);
+        Some(mounted.file_name()?.to_string_lossy().into_owned())
+    };
+    paths.into_iter().filter_map(name).collect()
+}
+
+fn names_path(setting: &str) -> bool {
+    let setting = setting.to_lowercase();
+    PATH_ENDINGS.iter().any(|ending| setting.ends_with(ending))
 }
 
 /// Returns the path that a word stands for. Two slashes start the host of a URL, and three start its path.

@@ -4,6 +4,7 @@
 //! same storage at the same path, on the same nodes, and with the same paths in the container's settings.
 
 use super::edits::shares_objects;
+use super::loss::has_unknown_controller;
 use super::settings::{Location, Settings};
 use super::{Action, Change, Renderings, Review, is_accepted};
 use crate::field;
@@ -226,7 +227,10 @@ impl Volumes {
             if type_of(object).2 == "PersistentVolumeClaim" {
                 found.claims.push(Storage::Claim(own.to_owned(), object.name().to_owned()));
             }
-            let Some(pod) = pod_spec_path(object).and_then(|path| object.at(path)) else { continue };
+            // An operator passes the `volumes` of its resource on to its Pods.
+            let of_operator = object.get("spec").filter(|_| has_unknown_controller(object));
+            let template = pod_spec_path(object).and_then(|path| object.at(path));
+            let Some(pod) = template.or(of_operator.filter(|spec| spec.get("volumes").is_some())) else { continue };
             let named = |kind: &str, name: &str| {
                 find(kind, &|it| it.name() == name && given(it, &["metadata", "namespace"]).unwrap_or(namespace) == own)
             };

@@ -320,11 +320,38 @@ fn the_settings_of_a_container_select_its_data() {
             true,
         ),
         ("env: [{name: V, value: '15'}], args: [/data/$V]", "env: [{name: V, value: '16'}], args: [/data/$V]", true),
+        ("workingDir: /data, args: [--data-dir=a]", "workingDir: /data, args: [--data-dir=b]", true),
+        ("env: [{name: DATA_DIR, value: a}]", "env: [{name: DATA_DIR, value: b}]", true),
+        ("workingDir: /data, args: [--db-user=a]", "workingDir: /data, args: [--db-user=b]", false),
         ("args: [--db=orders.db]", "args: [--db=new/orders.db]", true),
         ("args: ['http://data/a', /etc/a]", "args: ['http://data/b', /etc/b]", false),
     ] {
         let [old, new] = [old, new].map(|container| deployment(CLAIM_VOLUME, container, ""));
         expect(&edit(APPLICATION, &old, &new), LEFT, is_left);
+    }
+}
+
+#[test]
+fn a_mount_selects_the_keys_of_a_config_map() {
+    for (source, mount) in [("", "subPath: KEY"), ("items: [{key: KEY, path: db.conf}]", "")] {
+        let volumes = format!("{CLAIM_VOLUME}}}, {{name: c, configMap: {{name: settings, {source}}}");
+        let workload = deployment(&volumes, "", "")
+            .replace("volumeMounts: [", &format!("volumeMounts: [{{name: c, mountPath: /etc/db, {mount}}}, "));
+        let objects = format!("{workload}---\n{CONFIG_MAP}data: {{a: dir /data/a, b: dir /data/b, c: dir /data/a}}");
+        for (key, is_left) in [("b", true), ("c", false)] {
+            expect(&edit(APPLICATION, &objects.replace("KEY", "a"), &objects.replace("KEY", key)), LEFT, is_left);
+        }
+    }
+}
+
+#[test]
+fn a_custom_resource_can_pass_a_claim_on_to_its_pods() {
+    let prometheus = |spec: &str| {
+        format!("{{apiVersion: monitoring.coreos.com/v1, kind: Prometheus, metadata: {{name: p}}, spec: {{{spec}}}}}")
+    };
+    let volumes = format!("volumes: [{{name: v, {CLAIM_VOLUME}}}]");
+    for (spec, is_left) in [(String::new(), true), (format!("{volumes}, retention: 9d"), false)] {
+        expect(&edit(APPLICATION, &prometheus(&volumes), &prometheus(&spec)), LEFT, is_left);
     }
 }
 
