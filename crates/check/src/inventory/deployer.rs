@@ -86,6 +86,8 @@ pub(crate) struct Deployer {
     pub chart: Option<Value>,
     /// In a review, a digest of the inputs of each chart whose objects differ between two renderings.
     pub random_inputs: BTreeSet<String>,
+    /// In a review, a digest of the inputs of the local chart of a HelmRelease.
+    pub chart_inputs: BTreeSet<String>,
     /// How Flux packages that chart, if it is local.
     pub packaging: Option<Packaging>,
     /// An ApplicationSet generates it for the clusters that match any of these.
@@ -217,8 +219,13 @@ impl Deployer {
     pub(super) fn may_enable_option(&self, object: &Value, name: &str) -> bool {
         let own = list(&self.object, &["spec", "syncPolicy", "syncOptions"]).iter().filter_map(Value::as_str);
         let enabled = format!("{name}=true");
-        own.chain(argo_options(object)).any(|option| may_equal(option, &enabled))
+        own.chain(self.options_of_operation()).chain(argo_options(object)).any(|option| may_equal(option, &enabled))
             || self.unknown_patch.as_ref().is_some_and(|patch| patch.contains(&format!("{name}=")))
+    }
+
+    /// Returns the options of the sync that the `operation` of an Application starts.
+    pub(super) fn options_of_operation(&self) -> impl Iterator<Item = &str> {
+        list(&self.object, &["operation", "sync", "syncOptions"]).iter().filter_map(Value::as_str)
     }
 
     pub fn has_sync_option(&self, option: &str) -> bool {

@@ -7,6 +7,7 @@ use object::Value;
 
 /// When a hook runs, and when its object is deleted.
 pub(super) struct Hook {
+    pub runs_in_installation: bool,
     pub runs_in_updates: bool,
     has_unknown_phase: bool,
     pub is_deleted_before: bool,
@@ -14,11 +15,16 @@ pub(super) struct Hook {
     pub is_deleted_on_failure: bool,
 }
 
+/// Returns whether Helm leaves an object out of the manifest of its release, because it is a hook.
+pub(super) fn is_helm_hook(object: &Value) -> bool {
+    object.annotation("helm.sh/hook").is_some_and(|hook| hook != "crd-install")
+}
+
 impl Deployer {
     /// Returns whether it creates an object as a hook, and never updates it. Either tool may apply a root.
     pub fn runs_as_hook(&self, object: &Value) -> bool {
         let is_of_argo = object.annotation("argocd.argoproj.io/hook").is_some_and(|hook| hook != "Skip");
-        let is_of_helm = object.annotation("helm.sh/hook").is_some_and(|hook| hook != "crd-install");
+        let is_of_helm = is_helm_hook(object);
         match self.tool {
             // Unlike Argo CD, Helm never deletes a hook that is a CRD.
             Tool::User | Tool::Helm if is_crd(object) => false,
@@ -26,6 +32,12 @@ impl Deployer {
             Tool::Helm => is_of_helm,
             Tool::Flux | Tool::ArgoSet => false,
         }
+    }
+
+    /// Returns whether a hook has left its object in the cluster after the rollouts so far.
+    pub fn leaves_hook(&self, object: &Value) -> bool {
+        self.hook(object)
+            .is_some_and(|hook| (hook.runs_in_installation || hook.runs_in_updates) && !hook.is_deleted_after)
     }
 
     /// Returns whether an update meets the object that the last run of a hook has left.
@@ -71,8 +83,9 @@ impl Deployer {
                 || is_argo && has("argocd.argoproj.io/hook-delete-policy", of_argo)
         };
         // Argo CD's own phases take precedence, and every sync is also an installation.
-        let is_upgrade =
-            has_event(&["pre-upgrade", "post-upgrade"]) || is_argo && has_event(&["pre-install", "post-install"]);
+        let is_installation = has_event(&["pre-install", "post-install"]);
+        let is_disabled = self.is_set(&["spec", "upgrade", "disableHooks"]);
+        let is_upgrade = has_event(&["pre-upgrade", "post-upgrade"]) && !is_disabled || is_argo && is_installation;
         let runs = has_phase(&["PreSync", "Sync", "PostSync"]) || is_upgrade && !has_phase(&["SyncFail", "Skip"]);
         let on_success = has_policy("hook-succeeded", "HookSucceeded");
         let on_failure = has_policy("hook-failed", "HookFailed");
@@ -82,6 +95,7 @@ impl Deployer {
             hook.annotation("helm.sh/hook-delete-policy").is_none_or(str::is_empty)
         };
         Some(Hook {
+            runs_in_installation: is_installation,
             runs_in_updates: runs,
             has_unknown_phase: is_argo
                 && hook.annotation("argocd.argoproj.io/hook").is_some()

@@ -1,6 +1,7 @@
 //! The inventory: which deployer applies which object to which cluster.
 
 mod deployer;
+mod hazard;
 mod hook;
 mod interim;
 mod opaque;
@@ -18,6 +19,7 @@ mod turn;
 pub(crate) use deployer::{
     Deployer, Extent, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_have_flux_option,
 };
+pub(crate) use hazard::Hazard;
 pub(crate) use interim::{Interim, Removed};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;

@@ -24,7 +24,8 @@ impl Packaging {
         self.build_metadata().or(new.build_metadata()).is_none() || self == new && !new.follows_revision()
     }
 
-    fn follows_revision(&self) -> bool {
+    /// Returns whether Flux packages the chart again for each commit.
+    pub fn follows_revision(&self) -> bool {
         text(&self.0, &["reconcileStrategy"]) == "Revision"
     }
 }

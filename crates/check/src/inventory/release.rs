@@ -1,6 +1,7 @@
 //! The identity of a Helm release, and the changes that upgrade or uninstall it.
 
-use super::{Deployer, Entry, Tool};
+use super::hook::is_helm_hook;
+use super::{Deployer, Entry, Packaging, Tool, has_keep_policy};
 use crate::input::type_of;
 use crate::repository::fields::{given, text};
 use object::Value;
@@ -14,6 +15,63 @@ pub(crate) fn release_name(object: &Value) -> String {
     }
 }
 
+/// The release to which Helm attributes a live object.
+enum Owner {
+    /// Helm does not mark hooks, the files in `crds`, or the objects that another tool applies.
+    Nobody,
+    /// The release of a root, whose name is unknown.
+    Root,
+    /// The name and the namespace of a release.
+    Release([String; 2]),
+}
+
+impl Entry<'_> {
+    /// Returns whether Helm is known or assumed to apply it.
+    pub fn is_applied_by_helm(&self) -> bool {
+        self.deployer.is_release() || self.helm_output().is_some()
+    }
+
+    /// Returns whether Helm records it in the manifest of its release.
+    pub fn is_in_manifest(&self) -> bool {
+        self.is_applied_by_helm() && !self.manifest.is_chart_crd && !is_helm_hook(&self.manifest.value)
+    }
+
+    /// Returns whether its object is in the cluster when the next rollout starts, which may follow an uninstallation.
+    pub fn remains(&self, is_uninstalled: bool) -> bool {
+        let Entry { manifest, deployer, .. } = *self;
+        if deployer.runs_as_hook(&manifest.value) {
+            return deployer.leaves_hook(&manifest.value);
+        }
+        let is_deleted = is_uninstalled && self.is_in_manifest() && !has_keep_policy(&manifest.value);
+        !is_deleted && !deployer.skips_crd(manifest, false)
+    }
+
+    /// Returns whether it stays a hook that the upgrade of its release does not run.
+    pub fn is_left_as_installed(&self, before: &Entry) -> bool {
+        let hook = self.deployer.hook(&self.manifest.value).filter(|_| self.is_applied_by_helm());
+        hook.is_some_and(|hook| hook.runs_in_installation && !hook.runs_in_updates)
+            && before.deployer.runs_as_hook(&before.manifest.value)
+            && before.deployer.lasting_name() == self.deployer.lasting_name()
+            && !before.deployer.is_uninstalled_by(self.deployer)
+    }
+
+    fn owner(&self) -> Owner {
+        let object = &self.manifest.value;
+        let marks = ["meta.helm.sh/release-name", "meta.helm.sh/release-namespace"].map(|key| object.annotation(key));
+        match marks {
+            _ if self.is_in_manifest() && self.deployer.tool == Tool::Helm => {
+                let [name, namespace, _] = self.deployer.release();
+                Owner::Release([name, namespace])
+            }
+            [Some(name), Some(namespace)] if object.label("app.kubernetes.io/managed-by") == Some("Helm") => {
+                Owner::Release([name, namespace].map(str::to_owned))
+            }
+            _ if self.is_in_manifest() => Owner::Root,
+            _ => Owner::Nobody,
+        }
+    }
+}
+
 impl Deployer {
     /// Returns whether Helm applies its objects.
     pub fn is_release(&self) -> bool {
@@ -24,7 +82,9 @@ impl Deployer {
     pub fn is_upgraded_to(&self, new: &Deployer) -> bool {
         let is_edited = |key: &&str| self.object.at(&["spec", key]) != new.object.at(&["spec", key]);
         let inputs = ["chart", "chartRef", "commonMetadata", "postRenderers", "values", "valuesFrom"];
+        let follows_revision = new.packaging.as_ref().is_some_and(Packaging::follows_revision);
         self.random_inputs != new.random_inputs
+            || follows_revision && self.chart_inputs != new.chart_inputs
             || new.is_release() && (self.chart_version() != new.chart_version() || inputs.iter().any(is_edited))
     }
 
@@ -45,14 +105,13 @@ impl Deployer {
         self.chart_version() == new.chart_version() && !self.is_uninstalled_by(new) && before.keeps_version_for(after)
     }
 
-    /// Returns whether Helm counts the object of another deployer as a part of this release.
+    /// Returns whether Helm counts the live object of an entry as a part of this release. A root may be any release.
     pub fn has_in_release(&self, other: &Entry) -> bool {
-        let release = self.release();
-        let object = &other.manifest.value;
-        let is_marked = object.label("app.kubernetes.io/managed-by") == Some("Helm")
-            && object.annotation("meta.helm.sh/release-name") == Some(&release[0])
-            && object.annotation("meta.helm.sh/release-namespace") == Some(&release[1]);
-        is_marked || other.deployer.tool == Tool::Helm && other.deployer.release()[..2] == release[..2]
+        match other.owner() {
+            Owner::Nobody => false,
+            Owner::Root => self.tool == Tool::User,
+            Owner::Release(owner) => self.tool == Tool::User || owner == self.release()[..2],
+        }
     }
 
     /// Returns the name under which the cluster records its objects. Two deployers with one record prune each other's.

@@ -1,5 +1,6 @@
 //! The objects that a deployer deletes.
 
+use super::hook::is_helm_hook;
 use super::{Deployer, Entry, Method, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
 use crate::repository::fields::text;
@@ -109,7 +110,7 @@ impl Deployer {
         if let Some(hook) = self.hook(object) {
             return hook.is_deleted_on_failure.then_some("it is a hook that a failed sync deletes");
         }
-        let is_adopted = self.tool == Tool::Helm && !self.has_in_release(before);
+        let is_adopted = self.tool == Tool::Helm && !is_helm_hook(object) && !self.has_in_release(before);
         let action = if is_adopted && !is_installed { "install" } else { "upgrade" };
         let remediation = |key| ["spec", action, "remediation", key];
         let retries = self.object.at(&remediation("retries")).and_then(Value::as_int);

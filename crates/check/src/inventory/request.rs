@@ -82,7 +82,10 @@ impl Deployer {
 
     /// Returns whether a sync leaves out the objects that have not changed.
     pub fn skips_unchanged(&self) -> bool {
-        self.has_sync_option("ApplyOutOfSyncOnly=true")
+        const OPTION: &str = "ApplyOutOfSyncOnly=true";
+        // An operation does not inherit the options of the sync policy.
+        let own = Vec::from_iter(self.options_of_operation());
+        self.has_sync_option(OPTION) && (own.is_empty() || own.contains(&OPTION))
     }
 
     /// Returns whether an object is marked in the way that the tool documents for a patch of an existing object.

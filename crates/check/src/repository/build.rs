@@ -51,6 +51,8 @@ pub(super) struct Build {
     pub secrets: Vec<Value>,
     /// A digest of the inputs of each chart that generates random values.
     pub random_inputs: BTreeSet<String>,
+    /// A digest of the inputs of each chart that Flux packages.
+    pub chart_inputs: BTreeSet<String>,
 }
 
 /// The file, the line, the object's name and the message.
@@ -141,6 +143,7 @@ impl Build {
         self.charts.extend(other.charts);
         self.copied_files.extend(other.copied_files);
         self.secrets.extend(other.secrets);
+        self.chart_inputs.extend(other.chart_inputs);
         self.random_inputs.extend(other.random_inputs);
     }
 

@@ -113,6 +113,7 @@ pub(super) fn assemble(
         if context.sources.reviews {
             deployer.revisions.extend(revisions);
             deployer.paths.extend(needed);
+            deployer.chart_inputs = std::mem::take(&mut node.build.chart_inputs);
             deployer.random_inputs = std::mem::take(&mut node.build.random_inputs);
             let references = if deployer.tool == Tool::Helm { &applied } else { &declared };
             interim::complete_settings(&mut deployer.settings, references);

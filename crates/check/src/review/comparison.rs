@@ -82,7 +82,11 @@ impl<'a> Comparison<'a, '_> {
             if fate == Fate::Deleted(Trigger::Selector) {
                 self.record(entry, site, Action::Delete, Vec::new(), review.loss_of_deletion(before, DESELECTED));
             }
-            let is_sent = review.pairing.is_synced(entry.deployer)
+            // A rollout comes sooner or later, so a worse hazard counts even if this change triggers none.
+            let is_due = review.pairing.is_synced(entry.deployer)
+                || review.settings.reviews && entry.added_hazard(Some(before)).is_some();
+            let is_sent = is_due
+                && !entry.is_left_as_installed(before)
                 && entry.deployer.request(entry.manifest).update != Update::Skip;
             let handover;
             let recreation = match fate {

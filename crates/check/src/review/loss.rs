@@ -71,10 +71,15 @@ pub(super) fn of_deletion(old: &Entry, cause: &str, renderings: &Renderings) -> 
         let Some(objects) = renderings.before(old) else { return Some(Loss::Unknown) };
         return of_rendered(&objects, &[], |names| format!("{cause}, together with {names}"));
     }
-    match data_in(object).or(old.has_password().then_some("the values that its chart has generated")) {
+    match data_of(old) {
         Some(data) if !may_create_data(object) => Some(Loss::Data(format!("{cause}, together with {data}"))),
         _ => may_own_data(object).then_some(Loss::Unknown),
     }
+}
+
+/// Describes the data that an entry holds.
+pub(super) fn data_of(entry: &Entry) -> Option<&'static str> {
+    data_in(&entry.manifest.value).or(entry.has_password().then_some("the values that its chart has generated"))
 }
 
 /// Returns the loss from an update that the server accepts.

@@ -1,14 +1,15 @@
 //! The reasons why a deployer or a workload fails after a change, although the server accepts each of its objects.
 
+use super::edits::changed_fields;
 use super::fate::Successors;
 use super::project::Projects;
 use super::waits::{self, Waits};
 use super::watched::Watched;
-use super::{Change, Review, is_accepted, names, prerequisites, volumes};
+use super::{Change, Review, is_accepted, loss, names, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{is_crd, type_of};
-use crate::inventory::{Entry, Extent, Method, Site, Tool, Update, has_flux_option};
+use crate::inventory::{Entry, Extent, Hazard, Site, Tool, Update, has_flux_option};
 use crate::proof::Judgement;
 use crate::repository::fields::{entries, given, is_true};
 use crate::unknown::{CIPHERTEXT, has_placeholder};
@@ -42,11 +43,12 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         let mut warnings =
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
+        warnings.extend(before.and_then(|before| unapplied_hook(before, entry)));
         warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
         warnings.extend(before.and_then(|before| lost_substitution(before, entry)));
         if before.is_none() {
             warnings.extend(moved_ciphertext(review, entry));
-            warnings.extend(replaced_claim(entry));
+            warnings.extend(standing_hazard(entry));
             warnings.extend(prerequisites::unconsumed_claim(review, entry));
         }
         warnings.extend(absent_namespace(entry, &mut namespaces));
@@ -215,18 +217,26 @@ fn is_ciphertext(Entry { manifest, deployer, .. }: &Entry) -> bool {
     manifest.unknowns.is_encrypted || texts.any(|text| String::from_utf8_lossy(&decode(text)).contains(CIPHERTEXT))
 }
 
-/// Reports a new claim that its deployer replaces in each later rollout.
-fn replaced_claim(Entry { manifest, deployer, .. }: &Entry) -> Option<String> {
-    let is_replaced = manifest.kind() == "PersistentVolumeClaim"
-        && deployer.update_method(manifest) == Method::Replace
-        && !deployer.skips_unchanged()
-        && !deployer.runs_as_hook(&manifest.value);
-    let outcome = match deployer.request(manifest).update {
-        Update::Force => "deletes its data",
-        _ if given(&manifest.value, &["spec", "volumeName"]).is_none() => "fails once it is bound",
-        _ => return None,
-    };
-    is_replaced.then(|| format!("{} replaces it in each later rollout, which {outcome}", deployer.name))
+/// Reports the hazard of a new object that holds data. The comparison reports that of an existing one as a loss.
+fn standing_hazard(added: &Entry) -> Option<String> {
+    let name = &added.deployer.name;
+    loss::data_of(added)?;
+    Some(match added.added_hazard(None)? {
+        Hazard::Rejection => format!("{name} replaces it in each later rollout, which fails once it is bound"),
+        Hazard::DeletionOnFailure(cause) => format!("a later rollout of {name} can delete its data: {cause}"),
+        Hazard::Deletion(cause) => format!("a later rollout of {name} deletes its data: {cause}"),
+    })
+}
+
+/// Reports an edit of a hook whose object stays as the installation has created it. A Job or a Pod has done its work.
+fn unapplied_hook(before: &Entry, after: &Entry) -> Option<String> {
+    let (old, new) = (&before.manifest.value, &after.manifest.value);
+    let is_unapplied = after.is_left_as_installed(before)
+        && after.deployer.leaves_hook(old)
+        && !["Job", "Pod"].contains(&after.manifest.kind())
+        && !after.manifest.has_generated_data
+        && changed_fields(old, new).iter().any(|field| !field.starts_with("metadata."));
+    is_unapplied.then(|| "an upgrade does not run this hook, so the cluster keeps its previous content".to_owned())
 }
 
 /// Reports a new SealedSecret with a value that was sealed for another name or namespace.
@@ -257,8 +267,8 @@ fn remaining_hook(review: &Review, before: &Entry, after: &Entry) -> Option<Stri
     remains.then(|| "the upgrade fails if this hook exists; its deletion policy lacks before-hook-creation".to_owned())
 }
 
-/// Reports an object that another deployer has too, if the current one does not adopt such objects. `copies` are the
-/// positions of the object's current entries.
+/// Reports an object that exists but does not belong to its deployer, if that does not adopt such objects. `copies` are
+/// the positions of the object's current entries.
 fn ownership_conflict<'a>(
     review: &Review<'a>,
     successors: &Successors<'a>,
@@ -267,7 +277,10 @@ fn ownership_conflict<'a>(
     copies: &[usize],
 ) -> Option<(Severity, String)> {
     let deployer = after.deployer;
-    let action = if successors.has_predecessor(deployer) { "upgrade" } else { "install" };
+    // The previous version, unless the object comes from another deployer.
+    let own = before.filter(|before| before.deployer.name == deployer.name);
+    let is_reinstalled = own.is_some_and(|before| before.deployer.is_uninstalled_by(deployer));
+    let action = if successors.has_predecessor(deployer) && !is_reinstalled { "upgrade" } else { "install" };
     let setting_of = |entry: &Entry| match entry.deployer.tool {
         _ if entry.manifest.is_chart_crd
             || entry.manifest.is_untracked
@@ -283,9 +296,19 @@ fn ownership_conflict<'a>(
         Tool::Helm if is_true(&entry.deployer.object, &["spec", action, "disableTakeOwnership"]) => {
             Some("disableTakeOwnership")
         }
+        Tool::User if entry.is_applied_by_helm() => Some("Helm's check of ownership"),
         _ => None,
     };
     let setting = setting_of(after)?;
+    // The name of a root's release is unknown, and so are its flags. A conflict is therefore never proven.
+    if deployer.tool == Tool::User || deployer.tool == Tool::Helm && own.is_some() {
+        // A file to compare Helm's output with does not show who has applied it.
+        let before = before.filter(|before| after.helm_output().is_none() || before.helm_output().is_some())?;
+        let is_conflict = after.is_in_manifest() && before.remains(is_reinstalled) && !deployer.has_in_release(before);
+        let message =
+            format!("it exists but does not belong to the release, which does not adopt it because of {setting}");
+        return is_conflict.then_some((Severity::Warning, message));
+    }
     let is_rival = |other: &Entry| {
         other.deployer.name != deployer.name
             && (deployer.tool == Tool::Helm || other.deployer.tool == Tool::Argo)
@@ -307,10 +330,7 @@ fn ownership_conflict<'a>(
         );
         return is_rival(retained.unwrap_or(owner)).then_some((severity, message));
     }
-    // Helm checks only the objects that a release gains, but Argo CD checks all of them in each sync.
-    if deployer.tool == Tool::Helm && before.is_some() {
-        return None;
-    }
+    // Unlike Helm, Argo CD checks all of its objects in each sync.
     let had_setting = before.and_then(setting_of).is_some();
     let (_, rival) = copies.find(|(previous, copy)| {
         is_rival(copy) && !(had_setting && previous.is_some_and(|old| old.deployer.name == copy.deployer.name))

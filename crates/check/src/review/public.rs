@@ -36,7 +36,14 @@ pub(super) fn is_public(field: &str, value: &Value) -> bool {
         [.., key] => lists(KEYS, key) || lists(LAST_WORDS, &last_word(key)),
         [] => false,
     };
-    is_one_value && has_known_purpose
+    is_one_value && has_known_purpose || keys.last() == Some(&"syncOptions") && value.as_str().is_some_and(is_switch)
+}
+
+/// Returns whether a text is a sync option of Argo CD with one of its fixed values, such as `Replace=true`.
+fn is_switch(option: &str) -> bool {
+    option.split_once('=').is_some_and(|(name, value)| {
+        name.chars().all(char::is_alphabetic) && lists("background confirm false foreground orphan true", value)
+    })
 }
 
 fn lists(words: &str, wanted: &str) -> bool {

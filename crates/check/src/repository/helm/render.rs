@@ -354,6 +354,9 @@ impl<'a> Rendering<'a> {
             let defaults = release.file_of_chart(context, "values.yaml").unwrap_or_default();
             self.reads_revision = revision::is_read(release, &defaults, &templates);
         }
+        if release.packaging.is_some() && self.inspects_chart {
+            self.build.chart_inputs.insert(self.digest(&staged, &layers));
+        }
         if reads.is_random && self.inspects_chart {
             self.build.random_inputs.insert(self.digest(&staged, &layers));
         }

@@ -59,10 +59,6 @@ fn a_hook_remains_if_only_a_failure_removes_it() {
     );
 }
 
-fn annotated(object: &str, annotations: &str) -> String {
-    object.replace("metadata: {", &format!("metadata: {{annotations: {{{annotations}}}, "))
-}
-
 #[test]
 fn argo_deletes_hooks_that_helm_retains() {
     for (object, annotations, is_lost) in [
@@ -127,5 +123,22 @@ fn only_helm_output_retains_removed_hooks_and_kept_objects() {
     let list = format!("apiVersion: v1\nkind: List\nitems:\n- {item}\n");
     for pruned in [CLAIM, &list, &annotated(CLAIM, "argocd.argoproj.io/hook: PreSync")] {
         expect(&review_output("out.yaml", &(rendered(pruned) + &rest), &rest), "data loss", true);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_upgrade_does_not_apply_the_edit_of_an_installation_hook() {
+    let settings = format!("{CONFIG_MAP}data: {{a: 'web:1'}}");
+    for (object, events, is_applied, is_reported) in [
+        (&*settings, "pre-install", false, true),
+        (&*settings, "'pre-install,pre-upgrade'", true, false),
+        (JOB, "post-install", false, false),
+    ] {
+        let hook = annotated(object, &format!("helm.sh/hook: {events}"));
+        let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, &hook)];
+        let report = review(&files, &[(TEMPLATE, &hook.replace("web:1", "web:2"))]);
+        expect(&report, r#""action":"#, is_applied);
+        expect(&report, "does not run this hook", is_reported);
     }
 }

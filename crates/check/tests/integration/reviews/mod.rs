@@ -9,6 +9,7 @@ mod dependencies;
 mod derivations;
 mod generators;
 mod handovers;
+mod hazards;
 mod hooks;
 mod interim;
 mod leftovers;
@@ -18,6 +19,7 @@ mod merges;
 mod obstacles;
 mod operator;
 mod outside;
+mod ownership;
 mod prerequisites;
 mod references;
 mod releases;
@@ -213,4 +215,8 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: 'we
 
 fn with_sync_options(options: &str) -> String {
     APPLICATION.replace("syncPolicy: {", &format!("syncPolicy: {{syncOptions: [{options}], "))
+}
+
+fn annotated(object: &str, annotations: &str) -> String {
+    object.replace("metadata: {", &format!("metadata: {{annotations: {{{annotations}}}, "))
 }

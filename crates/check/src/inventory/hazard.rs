@@ -1,0 +1,58 @@
+//! The harm that the next sync or upgrade does to an object, whenever it comes and whatever triggers it.
+
+use super::{Entry, Method, Removal, Update};
+use crate::repository::fields::given;
+
+/// A standing hazard with its cause. A later variant is worse.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Hazard {
+    /// The server rejects the replacement of a bound claim.
+    Rejection,
+    /// A rollout that fails deletes the object.
+    DeletionOnFailure(&'static str),
+    /// Each rollout deletes the object.
+    Deletion(&'static str),
+}
+
+impl Hazard {
+    fn rank(self) -> u8 {
+        match self {
+            Hazard::Rejection => 0,
+            Hazard::DeletionOnFailure(_) => 1,
+            Hazard::Deletion(_) => 2,
+        }
+    }
+}
+
+impl Entry<'_> {
+    /// Returns its hazard if that is worse than the hazard of its previous version.
+    pub fn added_hazard(&self, before: Option<&Entry>) -> Option<Hazard> {
+        let hazard = self.hazard()?;
+        before.and_then(Entry::hazard).is_none_or(|known| known.rank() < hazard.rank()).then_some(hazard)
+    }
+
+    /// Returns the worst effect of a rollout that does not edit the object. It depends on one revision only.
+    fn hazard(&self) -> Option<Hazard> {
+        let Entry { manifest, deployer, .. } = *self;
+        let object = &manifest.value;
+        if deployer.request(manifest).update == Update::Skip {
+            return None;
+        }
+        if let Some(cause) = deployer.recreation(object, object) {
+            return Some(Hazard::Deletion(cause));
+        }
+        let is_hook = deployer.runs_as_hook(object);
+        if manifest.ends_with_revision && !is_hook && deployer.deletes(object, Removal::Prune) {
+            return Some(Hazard::Deletion("the next revision of its release has no object of this name"));
+        }
+        if let Some(cause) = deployer.deletion_on_failure(object, self, true).filter(|_| deployer.tracks(manifest)) {
+            return Some(Hazard::DeletionOnFailure(cause));
+        }
+        let is_rejected = manifest.kind() == "PersistentVolumeClaim"
+            && given(object, &["spec", "volumeName"]).is_none()
+            && deployer.update_method(manifest) == Method::Replace
+            && !deployer.skips_unchanged()
+            && !is_hook;
+        is_rejected.then_some(Hazard::Rejection)
+    }
+}

@@ -1,0 +1,81 @@
+//! Changes that make the next sync or upgrade worse for data, whether or not they trigger it.
+
+use super::*;
+
+const FORCED: &str = "Replace=true, Force=true";
+const UNINSTALLS: &str = "upgrade: {remediation: {retries: 3, strategy: uninstall}}";
+
+#[test]
+fn sync_options_alone_can_put_a_claim_at_risk() {
+    let selective = format!("{FORCED}, ApplyOutOfSyncOnly=true");
+    let operation = format!("operation: {{sync: {{syncOptions: [{FORCED}]}}}}");
+    for (old, new, rest, is_lost) in [
+        ("", FORCED, "", true),
+        ("Replace=true", FORCED, "", true),
+        (&selective, FORCED, "", true),
+        ("", "", &*operation, true),
+        (&selective, &selective, &operation, true),
+        ("", &selective, "", false),
+        ("", "Force=true", "", false),
+        ("", "ServerSideApply=true", "", false),
+        (FORCED, "", "", false),
+        (FORCED, FORCED, "", false),
+    ] {
+        let files = [("shop.yaml", &*with_sync_options(old)), ("apps/a.yaml", CLAIM)];
+        expect(&review(&files, &[("shop.yaml", &(with_sync_options(new) + rest))]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn sync_options_are_shown() {
+    let files = [("root.yaml", &*parent()), ("children/shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)];
+    let report = review(&files, &[("children/shop.yaml", &with_sync_options("Prune=confirm, Token=hunter2"))]);
+    expect(&report, "Prune=confirm", true);
+    expect(&report, "hunter2", false);
+    expect(&report, "data loss", false);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_settings_of_a_release_alone_can_put_a_claim_at_risk() {
+    let kept = annotated(CLAIM, "helm.sh/resource-policy: keep");
+    let hook = annotated(CLAIM, "helm.sh/hook: 'pre-install,pre-upgrade'");
+    for (claim, old, new, is_lost) in [
+        (CLAIM, "", UNINSTALLS, true),
+        (CLAIM, "upgrade: {remediation: {strategy: uninstall}}", UNINSTALLS, true),
+        (&hook, "upgrade: {disableHooks: true}", "", true),
+        (&kept, "", UNINSTALLS, false),
+        (CLAIM, UNINSTALLS, "", false),
+        (CLAIM, "", "upgrade: {remediation: {retries: 3}, cleanupOnFail: true}", false),
+        (CLAIM, "", "install: {remediation: {retries: 3}}", false),
+        (CLAIM, "", "driftDetection: {mode: enabled}", false),
+    ] {
+        let [old, new] = [old, new].map(|setting| format!("{RELEASE}  {setting}"));
+        let report = review(&[CHART, ("release.yaml", &old), (TEMPLATE, claim)], &[("release.yaml", &new)]);
+        expect(&report, "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn new_data_must_survive_the_next_upgrade() {
+    for (object, setting, is_reported) in [
+        (annotated(CLAIM, "helm.sh/hook: 'pre-install,pre-upgrade'"), "", true),
+        (CLAIM.to_owned(), UNINSTALLS, true),
+        (CLAIM.to_owned(), "install: {remediation: {retries: 3}}", false),
+        (annotated(JOB, "helm.sh/hook: pre-upgrade"), UNINSTALLS, false),
+    ] {
+        let files = [CHART, ("release.yaml", &format!("{RELEASE}  {setting}")), (TEMPLATE, CONFIG_MAP)];
+        expect(&review(&files, &[("chart/templates/b.yaml", &object)]), "a later rollout", is_reported);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn any_edit_of_a_chart_that_follows_revisions_is_an_upgrade() {
+    let hook = annotated(CLAIM, "helm.sh/hook: 'pre-install,pre-upgrade'");
+    for (strategy, is_lost) in [("Revision", true), ("ChartVersion", false)] {
+        let files = [CHART, ("release.yaml", &RELEASE.replace("Revision", strategy)), (TEMPLATE, &hook)];
+        expect(&review(&files, &[("chart/values.yaml", "unused: 1")]), "data loss", is_lost);
+    }
+}
