@@ -223,9 +223,11 @@ impl Deployer {
             || self.unknown_patch.as_ref().is_some_and(|patch| patch.contains(&format!("{name}=")))
     }
 
-    /// Returns the options of the sync that the `operation` of an Application starts.
+    /// Returns the options of the sync that the `operation` of an Application starts. Its strategy can imply one.
     pub(super) fn options_of_operation(&self) -> impl Iterator<Item = &str> {
-        list(&self.object, &["operation", "sync", "syncOptions"]).iter().filter_map(Value::as_str)
+        let is_forced = |strategy| self.is_set(&["operation", "sync", "syncStrategy", strategy, "force"]);
+        let force = ["apply", "hook"].into_iter().any(is_forced).then_some("Force=true");
+        list(&self.object, &["operation", "sync", "syncOptions"]).iter().filter_map(Value::as_str).chain(force)
     }
 
     pub fn has_sync_option(&self, option: &str) -> bool {

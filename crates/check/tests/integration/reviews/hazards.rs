@@ -12,6 +12,7 @@ fn sync_options_alone_can_put_a_claim_at_risk() {
     for (old, new, rest, is_lost) in [
         ("", FORCED, "", true),
         ("Replace=true", FORCED, "", true),
+        ("Replace=true", "Replace=true", "operation: {sync: {syncStrategy: {hook: {force: true}}}}", true),
         (&selective, FORCED, "", true),
         ("", "", &*operation, true),
         (&selective, &selective, &operation, true),
