@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 use object::{Value, json};
 
 use crate::fields::is_secret;
@@ -81,8 +82,11 @@ impl Redactor {
             let escaped = &quoted[1..quoted.len() - 1];
             // Go's `%q` and Rust's `{:?}` leave `<`, `>` and `&` as they are.
             let printed = value.replace('\\', r"\\").replace('"', "\\\"");
-            for form in [escaped, &printed, value, &STANDARD.encode(value)] {
-                message = message.replace(form, MASK);
+            let (encoded, embedded) = (STANDARD.encode(value), encodings(value));
+            for form in [escaped, &printed, value, &encoded].into_iter().chain(embedded.iter().map(String::as_str)) {
+                if message.contains(form) {
+                    message = message.replace(form, MASK);
+                }
             }
             // No escape sequence changes a letter or a digit, so most messages need no closer look.
             if value.split(|c: char| !c.is_ascii_alphanumeric()).all(|word| message.contains(word)) {
@@ -91,6 +95,19 @@ impl Redactor {
         }
         message
     }
+}
+
+/// Returns the characters that stand for a value within a longer text in base64 or hexadecimal. In base64, they depend on
+/// its offset, as for the password in `user:password`.
+fn encodings(value: &str) -> BTreeSet<String> {
+    let mut forms = BTreeSet::new();
+    for offset in 0..3 {
+        let encoded = STANDARD.encode([&[0; 2][..offset], value.as_bytes()].concat());
+        let own = &encoded[(offset * 8).div_ceil(6)..(offset + value.len()) * 8 / 6];
+        forms.extend([own.to_owned(), own.replace('+', "-").replace('/', "_")]);
+    }
+    forms.insert(HEXLOWER.encode(value.as_bytes()));
+    forms
 }
 
 /// Masks a value as a URL or a string literal quotes it, even repeatedly. Libraries differ in what they escape.
@@ -178,6 +195,22 @@ mod tests {
             ("app is public", "app is public"),
         ] {
             assert_eq!(redactor.redact(message), expected);
+        }
+    }
+
+    #[test]
+    fn a_value_is_removed_from_a_longer_encoded_text() {
+        let password = "Xk93?>?mQ7z~~Lp";
+        let mut redactor = Redactor::default();
+        redactor.note_values(&password.into());
+        for user in ["app:", "root:", "admin:"] {
+            let text = format!("{user}{password}@db");
+            let base64 = STANDARD.encode(&text);
+            for encoded in [base64.replace('+', "-").replace('/', "_"), base64, HEXLOWER.encode(text.as_bytes())] {
+                let redacted = redactor.redact(&encoded);
+                let (start, end) = redacted.split_once(MASK).unwrap();
+                assert!(start.len() <= user.len() * 2 && end.len() <= 7, "{redacted}");
+            }
         }
     }
 

@@ -5,9 +5,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use confidential::Redactor;
 use percent_encoding::percent_decode_str;
+use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
+use std::sync::LazyLock;
 
 /// The characters that can surround a password in a URL or a configuration file. It can contain them too.
 const DELIMITERS: &[char] = &['=', ':', '@', '/', ' ', '\t', '"', '\'', ',', ';', '&', '<', '>', '(', ')'];
@@ -18,6 +20,11 @@ const LENGTHS: RangeInclusive<usize> = 8..=128;
 /// The size from which a value is an archive or a bundle, whose parts nothing quotes.
 const MAX_VALUE: usize = 64 << 10;
 
+/// Matches the password in a URL, or the value of a setting whose name ends in a word for one.
+static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r#"(?i)://[^\s:/@]*:([^\s/]+)@|(?:pass|passwd|password|pwd|secret|token)["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#).ok()
+});
+
 /// Notes the values of a Secret, and the passwords within them.
 pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
     if let Ok(secret) = object::json::parse(secret.to_string().as_bytes()) {
@@ -26,12 +33,20 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
     let values = secret["data"].as_object().into_iter().flat_map(|data| data.values());
     let values = values.filter_map(|value| String::from_utf8(STANDARD.decode(text(value)).ok()?).ok());
     for value in values.filter(|value| value.len() < MAX_VALUE && !value.starts_with("-----BEGIN ")) {
-        for part in BTreeSet::from_iter(value.lines().flat_map(parts)) {
+        let named = BTreeSet::from_iter(named_passwords(&value));
+        for part in value.lines().flat_map(parts).chain(named.iter().copied()).collect::<BTreeSet<_>>() {
             let decoded = percent_decode_str(part).decode_utf8_lossy();
-            let forms = BTreeSet::from([part, &decoded]);
-            forms.into_iter().filter(|form| may_be_password(form)).for_each(|form| secrets.note_values(&form.into()));
+            let forms = BTreeSet::from([part, &decoded]).into_iter();
+            let passwords = forms.filter(|form| named.contains(part) || may_be_password(form));
+            passwords.for_each(|password| secrets.note_values(&password.into()));
         }
     }
+}
+
+/// Returns the parts of a text that are passwords by their position, whatever they look like.
+fn named_passwords(text: &str) -> impl Iterator<Item = &str> {
+    let matches = NAMED.iter().flat_map(|pattern| pattern.captures_iter(text));
+    matches.filter_map(|found| Some(found.get(1).or(found.get(2))?.as_str()))
 }
 
 /// Returns the words of a line. If it is likely to have a password, any stretch of words between two delimiters counts.
@@ -66,6 +81,9 @@ mod tests {
             ("password = Tr0ub4:dor3X", "Tr0ub4:dor3X"),
             ("scott/Oracle9Pass@db", "Oracle9Pass"),
             ("pg://app:Enc0ded%40Pass%2F9@db", "Enc0ded@Pass/9"),
+            ("postgres://app:s3cr3t.pa55w0rd@db/shop", "s3cr3t.pa55w0rd"),
+            ("redis://:correct-horse@db", "correct-horse"),
+            ("Host=db;Password=battery.staple;Port=1", "battery.staple"),
             ("id: zpqwxynmabcdrstu", "zpqwxynmabcdrstu"),
         ] {
             let mut secrets = Redactor::default();
