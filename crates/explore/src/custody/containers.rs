@@ -4,6 +4,9 @@ use crate::state::{Id, Object, is_within, text};
 use crate::workloads::{REFERENCES, pod_spec};
 use std::collections::BTreeSet;
 
+/// Stands for the directory of a claim that a Pod lists, but that none of its containers mounts.
+pub(super) const UNMOUNTED: &str = "/";
+
 /// A container in a Pod or in its template.
 pub(super) struct Container<'a> {
     /// The path of its fields.
@@ -54,6 +57,15 @@ impl<'a> Container<'a> {
             let claim = get(format!("{source}.persistentVolumeClaim.claimName"));
             mounts.push(Mount { volume, claim, directory: directory.unwrap_or_default() });
             inputs.extend(inputs_below(workload, &source));
+        }
+        // A webhook may add the container that mounts a volume.
+        for (field, claim) in below(workload, &format!("{spec}.volumes")) {
+            let volume = field.strip_suffix(".persistentVolumeClaim.claimName").and_then(|it| it.rsplit('.').next());
+            let is_mounted = |volume: &&str| {
+                workload.fields.iter().any(|(path, name)| path.contains(".volumeMounts.") && name == volume)
+            };
+            let unmounted = volume.filter(|volume| !is_mounted(volume));
+            mounts.extend(unmounted.map(|volume| Mount { volume, claim: Some(claim), directory: UNMOUNTED }));
         }
         let is_lasting = workload.id.group != "batch" && is_within(path, &format!("{spec}.containers"));
         Container { path, is_lasting, mounts, inputs, workload }

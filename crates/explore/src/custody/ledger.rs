@@ -1,5 +1,6 @@
 //! Records who has had which data, and decides at the end of each period what is lost.
 
+use super::containers::UNMOUNTED;
 use super::holdings::{self, Asset, Holder, Holdings, Place, Stored};
 use super::values::{Catalog, Origin};
 use super::{Intent, Loss, Period};
@@ -60,13 +61,18 @@ impl<'a> Ledger<'a> {
     /// Takes the next period, and returns its losses.
     pub fn follow(&mut self, period: &Period<'a>) -> BTreeSet<Loss> {
         let start = self.now;
+        let mut has_new_workload = false;
         for Version { object, exists } in period.end.versions.iter().filter(|_| period.intent != Intent::Setup) {
+            has_new_workload |= object.id.is_workload() && *exists && !self.objects.contains_key(&object.id);
             self.commit(object, *exists, period.is_by_user(object));
             let mut holdings = holdings::of(&self.objects);
-            // Within a step, the operator may still replace whatever no container has had.
+            // Within a step, the operator may still replace whatever no container has had. A new one may read any Secret.
             let used = holdings.keys().filter(|(holder, _)| matches!(holder, Holder::Container(..)));
             let used = BTreeSet::from_iter(used.map(|(_, asset)| *asset));
-            holdings.retain(|(_, asset), _| used.contains(asset) || self.is_provided(*asset));
+            holdings.retain(|(_, asset), place| {
+                let is_readable = has_new_workload && place.object.id.builtin_kind() == "Secret";
+                used.contains(asset) || is_readable || self.is_provided(*asset)
+            });
             self.record(&holdings);
         }
         self.objects.clear();
@@ -182,7 +188,8 @@ impl<'a> Ledger<'a> {
                 (Asset::Content { uid, directory }, Asset::Content { uid: new_uid, directory: new_directory })
                     if uid == new_uid =>
                 {
-                    !is_chosen(&["path", "dir"], directory, new_directory)
+                    ![directory, new_directory].contains(&UNMOUNTED)
+                        && !is_chosen(&["path", "dir"], directory, new_directory)
                 }
                 _ if self.is_provided(new) => false,
                 (Asset::Content { .. }, Asset::Content { uid, .. }) => {

@@ -156,7 +156,8 @@ fn a_value_counts_within_a_step_once_a_container_has_had_it() {
         ("add s=k:#1 w=s s=k:#2", overwritten),
         ("add s=k:#1 j=s -j s=k:#2", overwritten),
         ("add w=s s=k:#1 -s s=k:#2", overwritten),
-        ("add s=k:#1 w s=k:#2", ""),
+        ("add s=k:#1 w s=k:#2", overwritten),
+        ("add w | add s=k:#1 s=k:#2", ""),
     ]);
 }
 
