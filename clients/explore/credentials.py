@@ -9,6 +9,7 @@ import hashlib
 import json
 import secrets
 import time
+import uuid
 from collections.abc import Callable
 
 from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  # type: ignore[import-not-found]
@@ -17,6 +18,7 @@ from settings import CONFIG_MAPS, DEPLOYMENTS, PODS, find  # type: ignore[import
 SERVICES = "/api/v1/namespaces/default/services"
 JOBS = "/apis/batch/v1/namespaces/default/jobs"
 STARTED = time.monotonic()
+PROCESS_ID = str(uuid.uuid4())
 
 first_seen: dict[str, float] = {}
 addresses: dict[str, str] = {}
@@ -88,6 +90,12 @@ def reconcile(database: Json) -> None:
     pod = {"containers": [{"name": "db", "image": "db"}], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]}
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
     ensure(DEPLOYMENTS, metadata, lambda _: {"spec": spec})
+    if "forgets-id" in BUGS and database.get("status", {}).get("id") != PROCESS_ID:
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"id": PROCESS_ID}})
+    if "backs-up" in BUGS and replicas > 1:
+        ensure(CONFIG_MAPS, {"name": f"{name}-backup"}, lambda _: {})
+    elif "backs-up" in BUGS:
+        send("DELETE", f"{CONFIG_MAPS}/{name}-backup", tolerated=404)
     if "clears-on-edit" in BUGS and replicas == 2:
         send("DELETE", f"{SECRETS}/users", tolerated=404)
     if "migrates-once" in BUGS and uid not in migrated:

@@ -599,6 +599,25 @@ def test_an_edit_that_may_lose_data_is_no_result_unless_it_is_accepted(work: Pat
     derive(work, 0, "", None, steps=steps)
 
 
+def test_an_id_in_a_status_must_survive_a_restart(work: Path) -> None:
+    expect(derive(work, 1, "forgets-id", {"type": "restart"}), "Database default/db gets a new value for status.id")
+
+
+def test_an_assertion_runs_after_a_repair(work: Path) -> None:
+    deletion = {"type": "deleted-child", "group": "", "kind": "Service", "object": "default/db"}
+    # The operator creates the Service first, so only a repair makes it newer than the Secret.
+    (work / "is-older").write_text(
+        "version() { kubectl get $1 db -o jsonpath={.metadata.resourceVersion}; }\n[ $(version service) -lt $(version secret) ]"
+    )
+    (work / "is-older").chmod(0o755)
+    expect(derive(work, 1, "", deletion, steps=f"small.yaml run:{work}/is-older"), "is-older` fails")
+
+
+def test_an_object_that_an_edit_adds_must_not_outlive_its_resource(work: Path) -> None:
+    arguments = ["--operator=./credentials.py backs-up", "--oracle=history,deletion", "--edits=1", "--time=3m", "small.yaml"]
+    expect(explore(work, 1, *arguments).stdout, "ConfigMap default/db-backup is left behind without any fault")
+
+
 def test_the_operator_must_not_delete_the_secret_of_a_user(work: Path) -> None:
     (work / "users.yaml").write_text("{apiVersion: v1, kind: Secret, metadata: {name: users}, stringData: {a: swordfish}}")
     setup = ["--setup=crd.yaml", f"--setup={work}/users.yaml"]

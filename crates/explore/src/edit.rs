@@ -28,6 +28,13 @@ impl Edit {
         fields.any(|(path, value)| value == word && !format!("{key}{path}").ends_with(word))
     }
 
+    /// Returns whether it may tell the operator to leave the resource alone, even when that is deleted.
+    pub fn pauses(&self) -> bool {
+        let fields = self.value.iter().flat_map(|value| flatten(value, |_| false));
+        let mut paths = fields.map(|(path, _)| format!("{}{path}", self.field.join(".")).to_lowercase());
+        paths.any(|path| path.contains("pause") || path.contains("suspend"))
+    }
+
     /// Returns the edited object.
     pub fn apply(&self, manifest: &object::Value) -> Result<object::Value, Cause> {
         let mut root = to_json(manifest);

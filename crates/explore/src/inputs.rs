@@ -261,7 +261,8 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
             false
         }
         Symptom::Field { object, field, .. } | Symptom::Mismatch { object, field, .. } => {
-            is_within(field, "status")
+            // Only what a client writes is compared in these statuses, and it is that client's work.
+            (is_within(field, "status") && !matches!(object.builtin_kind(), "Service" | "Ingress" | "Node"))
                 || is_within(field, "spec.volumeClaimTemplates")
                 || matches!(object.builtin_kind(), "PersistentVolumeClaim" | "Job")
         }
@@ -523,6 +524,7 @@ mod tests {
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),
             ("a1 a2", vec![field("Db", "status.conditions.Ready")], 1),
+            ("a1 a2", vec![field("Service", "status.loadBalancer.ingress.0.ip")], 1),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "spec.defaulted")], 2),
             ("a1 a2", vec![field("Db", "spec.defaulted")], 0),
             ("a1 a2", vec![field("Db", "spec.size")], 1),

@@ -28,7 +28,8 @@ impl Reference {
 
     /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them.
     pub fn includes(&self, perturbation: &Perturbation) -> bool {
-        let is_restart = matches!(perturbation.fault, Fault::Crash { .. } | Fault::StaleRestart { .. });
+        let is_restart =
+            matches!(perturbation.fault, Fault::Crash { .. } | Fault::Restart {} | Fault::StaleRestart { .. });
         let step = perturbation.last_step();
         step >= self.sequence.first_new && (!self.sequence.is_extra(step) || is_restart && !perturbation.early_step)
     }

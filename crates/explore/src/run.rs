@@ -13,7 +13,7 @@ use crate::rig::{
     self, Activity, Certificate, Cluster, Endpoint, Environment, Line, LogWatch, Process, Rejection, StepError,
     Template, Topic, User, Watches,
 };
-use crate::scenario::{Action, Scenario};
+use crate::scenario::{Action, Scenario, Step};
 use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
 use crate::{Checks, Error, Timing, inputs};
 use confidential::Redactor;
@@ -320,8 +320,8 @@ impl Run<'_> {
                 step = steps.end;
                 self.settle(steps, self.reaction(), self.aftermath(perturbation)).await?;
                 if matches!(perturbation.fault, Fault::DeletedChild { .. }) {
-                    // The references do not predict later steps, because the child has lost its generated values.
-                    break;
+                    // The references do not predict later states, because the child has lost its generated values.
+                    return self.assert_from(step).await;
                 }
             } else {
                 self.begin(step).await?;
@@ -330,6 +330,20 @@ impl Run<'_> {
                 self.settle(step..step + 1, minimum, time).await?;
                 step += 1;
             }
+        }
+        Ok(())
+    }
+
+    /// Takes the next steps for as long as they are commands that change nothing.
+    async fn assert_from(&mut self, first: usize) -> Result<(), Stop> {
+        let (actions, activities) = (self.actions, self.guide.map_or(&[][..], |guide| &guide.activities));
+        let is_assertion = |step: &usize| {
+            matches!(actions[step - 1].step, Step::Run(_))
+                && activities.get(*step).is_some_and(|activity| activity.user_writes.is_empty())
+        };
+        for step in (first..=actions.len()).take_while(is_assertion) {
+            self.begin(step).await?;
+            self.wait(|run| run.user.current().is_none()).await?;
         }
         Ok(())
     }

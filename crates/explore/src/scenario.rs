@@ -181,6 +181,12 @@ impl Action {
         Action { step, manifests, edit: None, changes: Vec::new() }
     }
 
+    /// Removes the fields without a value, such as `tls:`. Samples are written for `kubectl apply`, which ignores them,
+    /// but server-side apply rejects them.
+    pub fn remove_nulls(&mut self) {
+        self.manifests.iter_mut().for_each(|manifest| remove_nulls(&mut manifest.object));
+    }
+
     /// Returns this step with one field changed.
     pub fn edited(&self, edit: &Edit) -> Result<Action, Error> {
         let path = PathBuf::from(self.step.to_string());
@@ -260,6 +266,15 @@ pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, Error> {
     Ok(manifests)
 }
 
+fn remove_nulls(value: &mut Value) {
+    if let Some(fields) = value.as_object_mut() {
+        fields.retain(|_, field| !field.is_null());
+        fields.values_mut().for_each(remove_nulls);
+    } else if let Some(items) = value.as_array_mut() {
+        items.iter_mut().for_each(remove_nulls);
+    }
+}
+
 /// Returns the kustomization file of a directory.
 pub(crate) fn kustomization(directory: &Path) -> Option<PathBuf> {
     let names = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -301,15 +316,28 @@ pub(crate) struct Sequence {
     pub actions: Vec<Action>,
     /// The first step that no earlier sequence has in this place.
     pub first_new: usize,
-    /// The first step whose faults are extra: it gets only crashes and stale restarts, as far as the time allows.
+    /// The first step whose faults are extra: it gets only crashes and restarts, as far as the time allows.
     pub first_extra: Option<usize>,
     /// Whether the first new step applies a further sample of a project, which has to work like the given steps.
     pub adds_sample: bool,
+    /// The number of samples that were moved to the end, because the server rejected them earlier.
+    pub postponed: usize,
 }
 
 impl Sequence {
     pub fn new(actions: Vec<Action>, first_new: usize) -> Sequence {
-        Sequence { actions, first_new, first_extra: None, adds_sample: false }
+        Sequence { actions, first_new, first_extra: None, adds_sample: false, postponed: 0 }
+    }
+
+    /// Moves a rejected sample to the end, because it may need a later one. If it has had that chance, removes it and
+    /// returns false.
+    pub fn postpone(&mut self, index: usize) -> bool {
+        let first_postponed = self.actions.len() - self.postponed;
+        let sample = self.actions.remove(index);
+        let has_chance = index + 1 < first_postponed;
+        self.postponed = self.postponed + usize::from(has_chance) - usize::from(index >= first_postponed);
+        self.actions.extend(has_chance.then_some(sample));
+        has_chance
     }
 
     /// Returns whether a pass needs no fault from a step on.
@@ -331,7 +359,7 @@ impl Sequence {
                 actions.iter().rfind(|it| it.declares(id)).is_some_and(|it| matches!(it.step, Step::Apply(_)))
             };
             if action.manifests.iter().any(|it| it.id.builtin_kind().is_empty() && exists(&it.id)) {
-                actions.push(Action { step: Step::Delete(path.clone()), ..action.clone() });
+                actions.push(Action { step: Step::Delete(path.clone()), edit: None, ..action.clone() });
             }
         }
         (actions.len() > self.actions.len()).then(|| Sequence::new(actions, self.actions.len() + 1))
@@ -343,7 +371,7 @@ impl Sequence {
         let own = Sequence::new(vec![sample.clone()], 0);
         let ending = own.with_deletion().filter(|_| deletes).unwrap_or(own);
         let actions = [self.actions.clone(), ending.actions].concat();
-        Sequence { actions, first_new, first_extra: Some(first_new), adds_sample: true }
+        Sequence { first_extra: Some(first_new), adds_sample: true, ..Sequence::new(actions, first_new) }
     }
 
     /// Returns whether another sequence has all of these steps at its start.
@@ -434,5 +462,24 @@ mod tests {
         assert_eq!(delete(&custom, "a b").unwrap(), "a b delete:b");
         assert_eq!(delete(&custom, "a delete:a"), None);
         assert_eq!(delete(MANIFEST, "a"), None);
+    }
+
+    #[test]
+    fn a_rejected_sample_is_tried_once_more_after_the_others() {
+        let actions = ["a", "b", "c"].map(|name| Action::new(Step::Apply(name.into()), Vec::new()));
+        let mut sequence = Sequence::new(actions.into(), 0);
+        for (index, is_kept, expected) in [(0, true, "b c a"), (0, true, "c a b"), (1, false, "c b"), (0, false, "b")] {
+            assert_eq!((sequence.postpone(index), sequence.to_string().as_str()), (is_kept, expected));
+        }
+    }
+
+    #[test]
+    fn fields_without_a_value_are_removed_at_any_depth() {
+        let sample =
+            |spec| Manifest::of(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, spec: {spec}}}"));
+        let mut action =
+            Action::new(Step::Apply("a".into()), vec![sample("{tls: null, users: [{name: a, role: null}]}")]);
+        action.remove_nulls();
+        assert_eq!(action.manifests[0].object, sample("{users: [{name: a}]}").object);
     }
 }

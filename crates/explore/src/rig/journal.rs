@@ -5,7 +5,8 @@ use crate::checks::Strictness;
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
 use crate::state::{
-    Change, Checkpoint, Id, Object, Rules, Symbols, Version, differing, is_lock, items, mentions_volume, text,
+    Change, Checkpoint, Id, Object, Rules, Symbols, Version, differing, is_lock, is_within, items, mentions_volume,
+    text, uuids,
 };
 use apiserver::registry::Stored;
 use bytes::Bytes;
@@ -376,9 +377,20 @@ impl Journal {
         (root.id.group != "batch").then(|| root.id.clone())
     }
 
+    /// Returns whether a field had a UUID that is not the UID of an object, and that has not moved to another field.
+    fn loses_id(&self, old: &Object, new: &Object, path: &str) -> bool {
+        let text = old.exact.printable(path).unwrap_or_default();
+        let remains =
+            |uuid: &str| new.digests.keys().any(|other| new.exact.printable(other).is_some_and(|it| it.contains(uuid)));
+        uuids(&text).into_iter().any(|uuid| !self.symbols.knows(uuid) && !remains(uuid))
+    }
+
     /// Records the digests that an update has changed.
     fn note_renewals(&mut self, old: &Object, new: &Object, revision: Revision) {
         for (path, ..) in differing(&old.digests, &new.digests).filter(|(_, old, new)| old.is_some() && new.is_some()) {
+            if is_within(path, ".status") && !self.loses_id(old, new, path) {
+                continue;
+            }
             self.recent.renewed.push((new.id.clone(), path.clone()));
             // Otherwise, the history has the commit.
             if old.fields == new.fields {

@@ -1,6 +1,7 @@
 //! Tries generated edits and their reverts, and records which fields they have covered.
 
 use super::history::{Comparison, Failure, History, SAMPLES};
+use crate::edit::Edit;
 use crate::generate::{self, Candidate};
 use crate::reference;
 use crate::rig::Rejection;
@@ -35,8 +36,8 @@ impl From<Coverage> for Tried {
 }
 
 impl History<'_> {
-    /// Tries the selected edits. Returns the sequences of edits that get faults.
-    pub fn try_edits(&self) -> Result<Vec<Sequence>, Error> {
+    /// Tries the selected edits, and if `deletes` is set, a deletion after each. Returns the sequences that get faults.
+    pub fn try_edits(&self, deletes: bool) -> Result<Vec<Sequence>, Error> {
         let search = self.search;
         let mut cases = self.cases();
         for Case { candidate, .. } in &cases {
@@ -68,6 +69,8 @@ impl History<'_> {
         if let Some(doubt) = edit_shortfall(&results) {
             search.outcome.lock().doubt(doubt, &search.checks.accept);
         }
+        let right = cases.iter().zip(&tried).filter(|(_, result)| deletes && !result.turnover.is_empty());
+        search.in_parallel(&Vec::from_iter(right), |(case, _)| self.try_deletion(case))?;
         self.sequences(&cases, &tried)
     }
 
@@ -140,6 +143,39 @@ impl History<'_> {
         }
         let steps = (actions.len() - 1..).take(right_steps);
         Ok(Tried { coverage, turnover: steps.map(|step| reference::turnover(&run, step)).collect() })
+    }
+
+    /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner.
+    fn try_deletion(&self, case: &Case) -> Result<(), Error> {
+        let edited = Sequence::new(self.steps(case)?, 0);
+        let is_paused = case.candidate.edit.as_ref().is_some_and(Edit::pauses);
+        let Some(Sequence { actions, .. }) = edited.with_deletion().filter(|_| !is_paused) else { return Ok(()) };
+        if self.is_late() {
+            self.search.warn("not every edit was followed by a deletion; raise --time".to_owned());
+            return Ok(());
+        }
+        let run = self.run(&actions)?;
+        let (steps, symptom) = match run.symptoms.first() {
+            // The edit may have switched on a protection against deletion.
+            Some(symptom) if symptom.is_rejected_step() => return Ok(()),
+            Some(symptom) => (&actions[..run.checkpoints.len()], Some(symptom.clone())),
+            None => match self.compare(&actions, &run, SAMPLES)? {
+                Comparison::Compared { wrong, .. } => {
+                    // The edit may ask to retain the objects that have existed without it.
+                    let unedited = &run.checkpoints[edited.actions.len() - 1].objects;
+                    let may_be_retained = |symptom: &Symptom| match symptom {
+                        Symptom::Count { object, .. } => unedited.iter().any(|old| object.stands_for(&old.id)),
+                        _ => false,
+                    };
+                    (&actions[..], wrong.into_iter().find(|symptom| !may_be_retained(symptom)))
+                }
+                Comparison::Unproved(_) | Comparison::Impossible(_) => return Ok(()),
+            },
+        };
+        if symptom.map(|symptom| self.confirm(steps, &run, &symptom)).transpose()? == Some(true) {
+            self.cover(&case.candidate, Coverage::Finding);
+        }
+        Ok(())
     }
 
     /// Judges a run that ends with an edit and its revert. Also returns how many of the two are right, in order.

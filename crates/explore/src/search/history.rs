@@ -220,18 +220,18 @@ impl<'a> History<'a> {
         // A new problem is handled below: it voids the whole comparison.
         let has_new_problem = fresh.states.iter().all(|state| self.has_new_problem(state));
         let earlier = &run.checkpoints[..actions.len()];
+        // An operator may create further objects only once the first Pods are ready.
+        let awaits_pods = fresh.states.iter().all(has_unready_pods) && !earlier.last().is_some_and(has_unready_pods);
         let (kept, differences): (Vec<_>, Vec<_>) = differences.into_iter().partition(|difference| {
             let is_halted = fresh.states.iter().all(|state| is_kept_by_halted_owner(difference, earlier, state));
             let is_retained = removals.iter().any(|left| inputs::outlives_removal(difference, left))
                 && !difference.object().is_some_and(|object| inputs::is_leaked(object, actions, &run.checkpoints));
-            (is_halted && !has_new_problem) || is_retained
+            (is_halted && !has_new_problem) || is_retained || (awaits_pods && difference.surplus().is_some())
         });
         let Differences { wrong, mut tolerated } = inputs::classify(actions, state, differences);
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
         // A correct rollout stops at the first Pod of manifests whose Pods do not start in a new cluster either.
-        let is_stalled = has_unready_pods(state)
-            && fresh.states.iter().all(has_unready_pods)
-            && !earlier.last().is_some_and(has_unready_pods);
+        let is_stalled = awaits_pods && has_unready_pods(state);
         if !wrong.is_empty() && (has_new_problem || is_stalled) {
             return Ok(Comparison::Impossible(Failure::default()));
         }

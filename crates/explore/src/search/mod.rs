@@ -96,6 +96,9 @@ pub fn investigate(
     } else {
         (scenario.steps.iter().cloned().map(Action::load).collect::<Result<_, _>>()?, Vec::new())
     };
+    if checks.project {
+        actions.iter_mut().for_each(Action::remove_nulls);
+    }
     if let Scope::Replay(replay) = options.scope {
         replay.edit(&mut actions)?;
     }
@@ -277,7 +280,14 @@ impl Search<'_> {
         let mut history = History::new(self, &references[0]);
         let wrong_steps = history.check(references)?;
         history.deadline = self.half_time();
-        let edited = if self.checks.edits > 0 { history.try_edits()? } else { Vec::new() };
+        // A deletion after an edit proves something only if it works without one.
+        let deletion =
+            references[0].sequence.with_deletion().filter(|_| self.checks.oracles.contains(&Oracle::Deletion));
+        let deletes = deletion.is_some_and(|deletion| {
+            let mut checked = references.iter().zip(&wrong_steps);
+            checked.any(|(reference, wrong)| deletion.is_prefix_of(&reference.sequence) && wrong.is_none())
+        });
+        let edited = if self.checks.edits > 0 { history.try_edits(deletes)? } else { Vec::new() };
         let edited = self.references_of_edits(&edited, &references[0])?;
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
             // A fault that repairs the wrong state would be blamed for the difference.
@@ -355,8 +365,9 @@ impl Search<'_> {
             let is_optional = self.checks.uses_samples(self.scenario) && sequence.actions.len() > 1;
             let rejected = run.checkpoints.len().checked_sub(1).filter(|_| is_optional && symptom.is_rejected_step());
             let Some(index) = rejected else { return Err(unusable(&run, &self.runner)) };
-            self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
-            sequence.actions.remove(index);
+            if !sequence.postpone(index) {
+                self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
+            }
             return self.reference(sequence, None);
         } else if let Some(cause) = missing_crds {
             self.doubt(None, format!("{skipped}, and {cause}"));

@@ -443,6 +443,11 @@ mod tests {
                 "> Secret/db-# Db/a=db-x",
                 r#"Db a has data.key: "db-x" instead of the name of an existing "db-*""#,
             ),
+            (
+                "> Map/db-# Db/a=db-#",
+                "> -Map/db-x Map/db-# Db/a=db-x",
+                r#"Db a has data.key: "db-* (deleted)" instead of "db-*""#,
+            ),
             ("> Secret/a=#", "> Secret/a", "Secret a lacks data.key"),
             ("> Secret/a=#", "> Secret/a=", r#"Secret a has data.key: "" instead of a newly generated value"#),
             ("> Db/a=#=todo", "> Db/a=todo", r#"Db a has data.key: "todo" instead of a newly generated value"#),

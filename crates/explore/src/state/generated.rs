@@ -161,7 +161,8 @@ impl<'a> Generated<'a> {
         // Any other number may be a counter, a time or the copy of a resourceVersion.
         let is_random_number = || {
             let is_identifier = |outline: Outline| outline.slots.iter().all(Slot::is_identifier);
-            !is_bookkeeping(path) && Variation(&self.views(step)).outline(id, path).is_some_and(is_identifier)
+            (!is_bookkeeping(path) || id.builtin_kind().is_empty())
+                && Variation(&self.views(step)).outline(id, path).is_some_and(is_identifier)
         };
         old != new
             && self.is_random(step, id, path)

@@ -36,7 +36,7 @@ pub(crate) use readiness::Readiness;
 pub(crate) use rules::Rules;
 pub(crate) use symbols::Symbols;
 pub use symptom::Symptom;
-pub(crate) use volatile::is_volatile;
+pub(crate) use volatile::{is_volatile, uuids};
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -50,6 +50,17 @@ impl Aliases {
         Id { namespace: self.text(&id.namespace), name: self.text(&id.name), ..id.clone() }
     }
 
+    /// Returns the replacements for the fields of some objects. The name of an object that is gone must not look like
+    /// that of its successor.
+    pub fn among<'a>(&self, existing: impl Iterator<Item = &'a Object>) -> Aliases {
+        let current = BTreeSet::from_iter(existing.flat_map(|object| words(&object.id)));
+        let aliases = self.0.iter().map(|(word, alias)| match current.contains(word.as_str()) {
+            true => (word.clone(), alias.clone()),
+            false => (word.clone(), format!("{alias} (deleted)")),
+        });
+        Aliases(aliases.collect())
+    }
+
     pub fn text(&self, text: &str) -> String {
         if self.0.is_empty() {
             return text.to_owned();

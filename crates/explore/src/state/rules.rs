@@ -17,7 +17,7 @@ use std::sync::LazyLock;
 const DATA_KINDS: [&str; 6] =
     ["PersistentVolumeClaim", "Namespace", "CustomResourceDefinition", "Secret", "StatefulSet", "Service"];
 /// The fields that the cluster allocates, or in which it records history, by kind.
-const INCIDENTAL: [(&str, &[&str]); 8] = [
+const INCIDENTAL: [(&str, &[&str]); 9] = [
     ("Service", &[".spec.clusterIP", ".spec.clusterIPs", ".spec.healthCheckNodePort", ".status"]),
     (
         "Pod",
@@ -30,12 +30,15 @@ const INCIDENTAL: [(&str, &[&str]); 8] = [
         ],
     ),
     ("PersistentVolumeClaim", &[".metadata.annotations.volume.kubernetes.io/selected-node"]),
+    ("PersistentVolume", &[".spec.claimRef.resourceVersion"]),
     ("Deployment", &[".metadata.annotations.deployment.kubernetes.io/revision"]),
     ("StatefulSet", &[".status.currentRevision", ".status.updateRevision"]),
     ("DaemonSet", &[".metadata.annotations.deprecated.daemonset.template.generation"]),
     ("CronJob", &[".status"]),
     ("Node", &[".status"]),
 ];
+/// The field managers of the built-in controllers.
+const CLUSTER_MANAGERS: [&str; 3] = ["kube-controller-manager", "kube-scheduler", "kubelet"];
 /// Parts of the keys of the annotations in which clients store an earlier version of their object.
 const SNAPSHOTS: [&str; 2] = ["/last-applied", "/last-handled"];
 
@@ -121,13 +124,17 @@ impl Rules {
         let is_headless = value["spec"]["clusterIP"] == "None";
         let has_stalled_status = self.has_pending_pods && (id.is_workload() || kind == "PodDisruptionBudget");
         let is_masked = |path: &str| {
-            incidental.iter().any(|parent| is_within(path, parent)) && !(is_headless && path == ".spec.clusterIP")
+            let is_chosen = || {
+                (is_headless && path == ".spec.clusterIP")
+                    || (self.strictness == Strictness::Strict && is_set_by_client(path, &metadata))
+            };
+            (incidental.iter().any(|parent| is_within(path, parent)) && !is_chosen())
                 || (kind == "Pod" && path.contains(".kube-api-access-"))
                 || self.is_incidental(path)
                 || (has_stalled_status && is_within(path, ".status"))
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
-        let digests = digests(&value, id.is_workload(), is_masked);
+        let digests = digests(&value, &id, is_masked);
         let exact = Exact::of(&id, text(&metadata["uid"]), &value);
         let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
@@ -193,6 +200,24 @@ fn implied_fields(object: &Value, generation: &Value, exact: &Exact) -> Vec<(Str
     let is_outdated = proofs.any(|it| it["observedGeneration"].is_number() && it["observedGeneration"] != *generation);
     let outdated = is_outdated.then(|| (Object::OUTDATED_CONDITION.to_owned(), true.into()));
     exact.certificates().into_iter().chain(outdated).collect()
+}
+
+/// Returns whether a client has written a part of a status or the node of a Pod, which are otherwise left to the cluster.
+fn is_set_by_client(path: &str, metadata: &Value) -> bool {
+    let mut clients = items(&metadata["managedFields"]).iter();
+    (is_within(path, ".status") || path == ".spec.nodeName")
+        && clients.any(|it| !CLUSTER_MANAGERS.contains(&text(&it["manager"])) && overlaps(&it["fieldsV1"], path))
+}
+
+/// Returns whether a set of managed fields has a path, or a part of it. A list counts as one field.
+fn overlaps(managed: &Value, path: &str) -> bool {
+    let entries = managed.as_object().into_iter().flatten();
+    let mut fields = entries.filter_map(|(key, inner)| Some((key.strip_prefix("f:")?, inner)));
+    fields.any(|(key, inner)| {
+        let Some(rest) = path.strip_prefix('.').and_then(|path| path.strip_prefix(key)) else { return false };
+        let is_leaf = inner.as_object().is_some_and(|map| map.keys().all(|key| !key.starts_with("f:")));
+        rest.is_empty() || (rest.starts_with('.') && (is_leaf || overlaps(inner, rest)))
+    })
 }
 
 /// Returns a path, and each of its parents.
@@ -270,12 +295,18 @@ pub(super) fn mask(value: &Value) -> Value {
 
 /// Returns the digests of an object that is not normalized yet. Any change of a workload's template replaces its Pods,
 /// even that of a time or of the order of a list.
-fn digests(object: &Value, is_workload: bool, is_masked: impl Fn(&str) -> bool) -> BTreeMap<String, u64> {
+fn digests(object: &Value, id: &Id, is_masked: impl Fn(&str) -> bool) -> BTreeMap<String, u64> {
     let (mut digests, mut template) = (BTreeMap::new(), MASK_KEY.build_hasher());
     let mut pending = vec![(String::new(), object)];
+    let is_workload = id.is_workload();
+    // The status of a custom resource can have its only ID, but a message may quote that of any request.
+    let is_skipped = |path: &str| match id.builtin_kind() {
+        "" => is_within(path, ".status") && [".conditions", ".message"].iter().any(|end| path.ends_with(end)),
+        _ => path == ".status",
+    };
     while let Some((path, value)) = pending.pop() {
         match value {
-            _ if path == ".status" || value.is_null() || is_masked(&path) => {}
+            _ if is_skipped(&path) || value.is_null() || is_masked(&path) => {}
             Value::Object(map) => pending.extend(map.iter().map(|(key, inner)| (format!("{path}.{key}"), inner))),
             Value::Array(list) => match keys(list) {
                 Some(keys) => pending.extend(keys.iter().zip(list).map(|(key, item)| (format!("{path}.{key}"), item))),
@@ -370,6 +401,30 @@ mod tests {
         {
             let fields = Rules { strictness, ..Rules::default() }.reduce(object.clone()).unwrap().fields;
             assert_eq!(String::from_iter(fields.into_keys()), expected);
+        }
+    }
+
+    #[test]
+    fn a_field_of_the_cluster_is_compared_if_a_client_writes_it() {
+        let status = json!({"capacity": {"cpu": "1", "a.io/gpu": "1"}, "loadBalancer": {"ingress": [{"ip": "a"}]}});
+        for (kind, managed, expected) in [
+            (
+                "Service",
+                json!({"f:status": {"f:loadBalancer": {"f:ingress": {}}}}),
+                ".status.loadBalancer.ingress.0.ip",
+            ),
+            ("Node", json!({"f:status": {"f:capacity": {"f:a.io/gpu": {}}}}), ".status.capacity.a.io/gpu"),
+            ("Pod", json!({"f:spec": {"f:nodeName": {}}}), ".spec.nodeName"),
+        ] {
+            for (manager, expected) in [("operator", &[expected][..]), ("kubelet", &[])] {
+                let metadata = json!({"managedFields": [{"manager": manager, "fieldsV1": managed}]});
+                let object = match kind {
+                    "Pod" => json!({"kind": kind, "metadata": metadata, "spec": {"nodeName": "a"}}),
+                    _ => json!({"kind": kind, "metadata": metadata, "status": status}),
+                };
+                let fields = Rules::default().reduce(object).unwrap().fields;
+                assert_eq!(Vec::from_iter(fields.keys().filter(|path| *path != ".kind")), expected);
+            }
         }
     }
 

@@ -106,6 +106,11 @@ impl Symbols {
         CANDIDATES.iter().fold(text, |text, pattern| pattern.replace_all(&text, symbol).into_owned())
     }
 
+    /// Returns whether the cluster has allocated a value, or the user has written it.
+    pub fn knows(&self, value: &str) -> bool {
+        self.allocations.contains_key(value) || self.literals.contains(value)
+    }
+
     fn symbol(&self, value: &str) -> Option<String> {
         let Allocation { meaning, holder } = self.allocations.get(value)?;
         Some(if holder.is_some() { format!("<{meaning}>") } else { format!("<former {meaning}>") })

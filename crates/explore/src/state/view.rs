@@ -32,13 +32,14 @@ pub(super) struct View {
 impl View {
     pub fn new(checkpoint: &Checkpoint, names: &Names) -> View {
         let (aliases, mut view) = (names.aliases(checkpoint.mentioned()), View::default());
+        let references = aliases.among(checkpoint.objects.iter().map(Arc::as_ref));
         let mut merged = BTreeMap::<Id, BTreeMap<String, Vec<Value>>>::new();
         for object in &checkpoint.objects {
             *view.counts.entry(aliases.id(&object.id)).or_default() += 1;
             let fields = merged.entry(aliases.id(&object.id)).or_default();
             for (path, value) in &object.fields {
-                let value = value.as_str().map_or_else(|| value.clone(), |text| aliases.text(text).into());
-                fields.entry(aliases.text(path)).or_default().push(value);
+                let value = value.as_str().map_or_else(|| value.clone(), |text| references.text(text).into());
+                fields.entry(references.text(path)).or_default().push(value);
             }
         }
         view.objects = checkpoint.objects.iter().map(|object| (aliases.id(&object.id), object.clone())).collect();

@@ -14,7 +14,7 @@ pub(super) static VOLATILE: LazyLock<Option<Regex>> = LazyLock::new(|| {
 });
 
 /// Returns the UUIDs in a text.
-pub(super) fn uuids(text: &str) -> Vec<&str> {
+pub(crate) fn uuids(text: &str) -> Vec<&str> {
     UUID.iter().flat_map(|uuid| uuid.find_iter(text)).map(|found| found.as_str()).collect()
 }
 
