@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `shares-peers`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -49,6 +49,10 @@ def reconcile(database: Json) -> None:
     if "external" in BUGS:
         report_external_work(database)
         return
+    if "tidies" in BUGS and "finalizers" in database["metadata"]:
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": None})
+        database = find(f"{DATABASES}/{name}")
+        send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": None}})
     old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
     data = {key: str(value) for key, value in database.get("spec", {}).items() if key != "tier" or "copies-tier" in BUGS}
     data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())

@@ -159,6 +159,15 @@ def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> 
     assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready"], report
 
 
+def test_pending_pods_excuse_only_the_errors_that_may_wait_for_them(work: Path) -> None:
+    for bugs, code, message in [
+        ("always-fails", 2, '"Reconciler error" for "db" without any fault'),
+        ("always-fails unschedulable", 0, "which is assumed to wait for its Pods"),
+        ("forgets-account", 2, "needs ServiceAccount default/db"),
+    ]:
+        expect(" ".join(json.loads(inject(work, code, bugs, {"type": "restart"}, "-ojson", "--pending-pods"))["warnings"]), message)
+
+
 def test_history_has_no_result_if_a_new_cluster_stays_unready_too(work: Path) -> None:
     check_history(work, 2, "execs leaks", "large.yaml", "small.yaml")
     expect(explore(work, 1, f"--replay={work}/replay", "--accept=never-ready").stdout, "db-peers is left behind")
@@ -661,6 +670,30 @@ def test_a_webhook_that_ignores_failures_must_be_served(work: Path) -> None:
     configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "a"}}
     (work / "webhook.json").write_text(json.dumps(configuration | {"webhooks": [webhook]}))
     expect(derive(work, 2, "", None, "--webhooks", "--setup=crd.yaml", f"--setup={work}/webhook.json"), "its webhooks were not tested")
+
+
+def test_a_webhook_that_ignores_failures_must_answer(work: Path) -> None:
+    webhook = {"name": "a.example.com", "clientConfig": {"service": {"namespace": "default", "name": "a"}}, "failurePolicy": "Ignore"}
+    webhook |= {"sideEffects": "None", "admissionReviewVersions": ["v1"]}
+    webhook |= {"rules": [{"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["CREATE"]}]}
+    configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "metadata": {"name": "a"}}
+    (work / "webhook.json").write_text(json.dumps(configuration | {"webhooks": [webhook]}))
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": {"operator": "./settings.py", "steps": ["small.yaml"]}}))
+    arguments = [f"--replay={work}/replay", "--webhooks", "--setup=crd.yaml", f"--setup={work}/webhook.json"]
+    # The handler fails for as long as this file is missing.
+    expect(explore(work, 2, *arguments, LABEL_FILE=f"{work}/label").stderr, "every call of the webhook a.example.com has failed")
+    (work / "label").write_text("webhook")
+    explore(work, 0, *arguments, LABEL_FILE=f"{work}/label")
+
+
+def test_an_upgrade_needs_an_earlier_version_that_works(work: Path) -> None:
+    replay = {"stanchionReplay": 2, "scenario": {"operator": "./settings.py tidies", "steps": ["small.yaml"]}}
+    replay |= {"checks": {"upgradeFrom": "./settings.py"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
+    (work / "replay").write_text(json.dumps(replay))
+    explore(work, 0, f"--replay={work}/replay")
+    for bugs, cause in [("external", "created no object"), ("always-fails", "Reconciler error"), ("rejected", "`create configmaps`")]:
+        result = explore(work, 2, f"--replay={work}/replay", f"--upgrade-from=./settings.py {bugs}")
+        expect(result.stderr, "the earlier version did not work", cause)
 
 
 def test_a_timer_is_noticed_within_the_patience(work: Path) -> None:

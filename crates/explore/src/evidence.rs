@@ -1,8 +1,8 @@
 //! Decides whether an undisturbed run shows that the operator has done its work.
 
 use crate::checks::Strictness;
+use crate::recording::Recording;
 use crate::rig::Write;
-use crate::run::Recording;
 use crate::scenario::{Action, Step};
 use crate::state::{Change, Checkpoint, Fields, Id, Object, Readiness, Symptom, is_within, text};
 use serde_json::Value;
@@ -71,16 +71,6 @@ pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: 
     }
     let is_expected = |id: &&Id| controlled.contains(&id.kind) || handled.iter().any(|other| other.kind == id.kind);
     resources.difference(&handled).copied().filter(is_expected).collect()
-}
-
-/// Returns the names of the resources whose reconciliation keeps failing after a step, and gets no further in a later one.
-pub(crate) fn failing(run: &Recording) -> BTreeSet<&str> {
-    let mut failing = BTreeSet::new();
-    for activity in &run.activities {
-        failing.retain(|name| !activity.writes.iter().any(|write| write.id.name.contains(name)));
-        failing.extend(activity.failing.iter().map(String::as_str));
-    }
-    failing
 }
 
 /// Returns whether a later reconciliation could repair a difference, and may wait for a resource that is ready in none

@@ -4,8 +4,9 @@
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `evidence`, `priority`, `plan`, `run`, `pool`, `judgement`, `custody`, `workloads`, `rig`, `invariant`, `inputs`, `generate`,
-//! `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`.
+//! `shortcoming`, `evidence`, `priority`, `plan`, `run`, `recording`, `pool`, `judgement`, `custody`, `workloads`, `rig`,
+//! `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may
+//! read the settings in `checks`.
 //! This crate is internal.
 
 mod checks;
@@ -22,6 +23,7 @@ mod plan;
 mod pool;
 mod priority;
 mod project;
+mod recording;
 mod reference;
 mod replay;
 mod report;
@@ -29,6 +31,7 @@ mod rig;
 mod run;
 mod scenario;
 mod search;
+mod shortcoming;
 pub mod state;
 mod tool;
 pub mod traces;

@@ -1,8 +1,8 @@
 //! Derives the perturbations that can matter from undisturbed runs.
 
 use crate::perturbation::{Fault, Perturbation, Point};
+use crate::recording::Recording;
 use crate::rig::{Activity, Write};
-use crate::run::Recording;
 use crate::state::{Baseline, Id, Object};
 use crate::{Checks, ExtraFault, Oracle};
 use std::collections::BTreeSet;

@@ -3,7 +3,8 @@
 use crate::custody::{Intent, Period};
 use crate::evidence::halted;
 use crate::perturbation::{Fault, Perturbation};
-use crate::run::{Guide, Recording, Runner};
+use crate::recording::Recording;
+use crate::run::{Guide, Runner};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Symptom, is_within, text};
 use crate::{Error, inputs};
@@ -26,12 +27,17 @@ impl Reference {
         Reference { sequence, runs: RwLock::new(runs), alternatives }
     }
 
-    /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them.
+    /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them, but not
+    /// an edit of the objects that an earlier version has created.
     pub fn includes(&self, perturbation: &Perturbation) -> bool {
         let is_restart =
             matches!(perturbation.fault, Fault::Crash { .. } | Fault::Restart {} | Fault::StaleRestart { .. });
-        let step = perturbation.last_step();
-        step >= self.sequence.first_new && (!self.sequence.is_extra(step) || is_restart && !perturbation.early_step)
+        let (sequence, step) = (&self.sequence, perturbation.last_step());
+        if step < sequence.first_new {
+            let precedes_edit = sequence.actions.get(step).is_some_and(|next| next.edit.is_some());
+            return matches!(perturbation.fault, Fault::Upgrade {}) && precedes_edit;
+        }
+        !sequence.is_extra(step) || is_restart && !perturbation.early_step
     }
 
     /// Returns the number of steps before the first command that changes an object. Up to there, the manifests
@@ -158,26 +164,9 @@ pub(crate) fn guide(runs: &[Recording], alternative: Option<&Recording>) -> Guid
     }
 }
 
-/// Returns, for each kind, the largest number of objects after a step that only the operator has written.
-pub(crate) fn children(run: &Recording) -> BTreeMap<String, usize> {
-    let mut written: BTreeSet<&Id> = run.activities.iter().flat_map(|it| &it.writes).map(|write| &write.id).collect();
-    for write in run.activities.iter().flat_map(|activity| &activity.user_writes) {
-        written.remove(&write.id);
-    }
-    let mut largest = BTreeMap::<String, usize>::new();
-    for checkpoint in &run.checkpoints {
-        let ids = || checkpoint.objects.iter().map(|object| &object.id).filter(|id| written.contains(id));
-        for kind in ids().map(|id| &id.kind).collect::<BTreeSet<_>>() {
-            let entry = largest.entry(kind.clone()).or_default();
-            *entry = ids().filter(|id| id.kind == *kind).count().max(*entry);
-        }
-    }
-    largest
-}
-
-/// Returns the [`children`] that every run has.
+/// Returns the number of children of each kind that every run has.
 pub(crate) fn common_children(runs: &[Recording]) -> BTreeMap<String, usize> {
-    let common = runs.iter().map(children).reduce(|all, next| {
+    let common = runs.iter().map(|run| run.course().children()).reduce(|all, next| {
         all.into_iter().filter_map(|(kind, count)| Some((kind.clone(), count.min(*next.get(&kind)?)))).collect()
     });
     common.unwrap_or_default()
@@ -254,4 +243,26 @@ pub(crate) fn stuck_deletions(run: &Recording) -> Vec<Symptom> {
         Some(Symptom::Stuck { object: object.id.clone(), finalizers })
     });
     stuck.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::edit::Edit;
+
+    #[test]
+    fn only_an_upgrade_before_an_edit_is_repeated_in_a_shared_step() {
+        let sample = Action::new(Step::Apply("a".into()), Vec::new());
+        let edit: Edit = serde_json::from_str(r#"{"kind": "Db", "name": "a", "field": ["spec"]}"#).unwrap();
+        for (edit, fault, step, expected) in [
+            (Some(&edit), Fault::Upgrade {}, 2, true),
+            (Some(&edit), Fault::Upgrade {}, 1, false),
+            (Some(&edit), Fault::Restart {}, 2, false),
+            (None, Fault::Upgrade {}, 2, false),
+        ] {
+            let actions = vec![sample.clone(), sample.clone(), Action { edit: edit.cloned(), ..sample.clone() }];
+            let reference = Reference::new(Sequence::new(actions, 3), Vec::new());
+            assert_eq!(reference.includes(&Perturbation { step, fault, early_step: false }), expected);
+        }
+    }
 }

@@ -1,7 +1,8 @@
 //! The result of an exploration.
 
+use crate::recording::Recording;
 use crate::rig::{Line, Rejection, Topic, last_lines, service_account};
-use crate::run::{Recording, Runner};
+use crate::run::Runner;
 use crate::state::{Id, Symptom};
 use crate::{Error, Replay};
 use confidential::Redactor;

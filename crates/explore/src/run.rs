@@ -9,9 +9,10 @@ use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
 use crate::pool::Meter;
+use crate::recording::{LOG, Recording};
 use crate::rig::{
-    self, Activity, Certificate, Cluster, Endpoint, Environment, Line, LogWatch, Process, Rejection, StepError,
-    Template, Topic, User, Watches,
+    self, Activity, Calls, Certificate, Cluster, Endpoint, Environment, LogWatch, Process, StepError, Template, Topic,
+    User, Watches,
 };
 use crate::scenario::{Action, Scenario, Step};
 use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
@@ -25,7 +26,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
-use tempfile::TempDir;
 
 const TICK: Duration = Duration::from_millis(40);
 /// How long the expected state must last in a step without a fault.
@@ -38,7 +38,6 @@ const KOPF_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_EXTRA_WRITES: usize = 20;
 /// How often a run is started if the operator loses its leader election.
 const ELECTIONS: usize = 3;
-const LOG: &str = "operator.log";
 
 /// The state that the runs of an exploration share.
 pub(crate) struct Runner<'a> {
@@ -88,50 +87,6 @@ pub(crate) struct Trial<'a> {
 struct Hold {
     step: usize,
     time: Duration,
-}
-
-/// The result of a run.
-#[derive(Debug)]
-pub(crate) struct Recording {
-    /// Has the trace and the operator's output.
-    pub directory: TempDir,
-    /// The state before the operator starts.
-    pub setup: Checkpoint,
-    pub checkpoints: Vec<Checkpoint>,
-    pub activities: Vec<Activity>,
-    pub history: Vec<Line>,
-    /// The longest quiet time that a change has ended.
-    pub longest_pause: Duration,
-    pub is_injected: bool,
-    /// Whether an undisturbed run has ended without a server for its webhooks. Those that ignore failures hide that.
-    pub lacks_webhook: bool,
-    pub secrets: Redactor,
-    pub symptoms: Vec<Symptom>,
-    /// The rejected requests of the operator that it never made up for.
-    pub unresolved: BTreeSet<Rejection>,
-    /// The further requests that a strict exploration would count as unresolved.
-    pub tolerated: BTreeSet<Rejection>,
-    /// The differences from the references that may be intended.
-    pub hints: Vec<Symptom>,
-}
-
-impl Recording {
-    pub fn log(&self) -> PathBuf {
-        self.directory.path().join(LOG)
-    }
-
-    /// Returns the object that has a wrong field after a step because the operator has not written it at all. Every edit
-    /// then has the same cause.
-    pub fn skipped_update<'a>(&self, step: usize, symptom: &'a Symptom) -> Option<&'a Id> {
-        let Symptom::Field { object, .. } = symptom else { return None };
-        let writes = &self.activities.get(step)?.writes;
-        (!writes.iter().any(|write| object.stands_for(&write.id))).then_some(object)
-    }
-
-    /// Returns whether the operator has changed an object.
-    pub fn has_written(&self, id: &Id) -> bool {
-        self.activities.iter().flat_map(|activity| &activity.writes).any(|write| write.id == *id)
-    }
 }
 
 impl Runner<'_> {
@@ -209,13 +164,16 @@ impl Runner<'_> {
                 checkpoints,
                 activities,
                 log_watch: LogWatch::default(),
+                webhook_calls: Calls::default(),
                 deleted_child: None,
                 hints: Vec::new(),
             };
             let outcome = run.execute(hold).await;
-            let lacks_webhook = match &run.endpoint {
-                Some(endpoint) if trial.is_none() && outcome.is_ok() => endpoint.is_unserved().await,
-                _ => false,
+            let unserved_webhooks = match &run.endpoint {
+                Some(endpoint) if trial.is_none() && outcome.is_ok() => {
+                    endpoint.unserved(&run.webhook_calls, &run.cluster.client).await.map_err(Error::Rig)?
+                }
+                _ => None,
             };
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
@@ -239,7 +197,7 @@ impl Runner<'_> {
                 history: state.journal.history(),
                 longest_pause: run.clock.longest_pause,
                 is_injected,
-                lacks_webhook,
+                unserved_webhooks,
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
                 tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,
@@ -284,6 +242,8 @@ struct Run<'a> {
     user: User,
     cluster: Cluster,
     endpoint: Option<Endpoint<'a>>,
+    /// The calls from before the first step, which the operator may not have been ready for.
+    webhook_calls: Calls,
     log: PathBuf,
     log_watch: LogWatch,
     clock: Clock,
@@ -311,6 +271,9 @@ impl Run<'_> {
         self.cluster.interceptor.state().journal.monitor.is_active = true;
         let mut step = 0;
         while step <= self.actions.len() {
+            if step == 1 && self.trial.is_none() && self.endpoint.as_ref().is_some_and(Endpoint::is_needed) {
+                self.webhook_calls = Calls::read(&self.cluster.client).await.map_err(Error::Rig)?;
+            }
             if self.guide.is_some_and(|guide| guide.baseline.restarts_pods(step)) {
                 // An annotation such as restartedAt has whole seconds, and has to differ from that of the previous step.
                 self.wait(|run| run.clock.elapsed >= Duration::from_secs(1)).await?;

@@ -21,4 +21,4 @@ pub(crate) use process::{Load, Process, has_lost_election, last_lines};
 pub(crate) use products::Products;
 pub(crate) use rejections::Rejection;
 pub(crate) use user::{StepError, User, delete, perform};
-pub(crate) use webhooks::{Certificate, Endpoint, remove_ca_bundles};
+pub(crate) use webhooks::{Calls, Certificate, Endpoint, Unserved, remove_ca_bundles};

@@ -3,11 +3,15 @@
 use crate::error::Cause;
 use crate::scenario::{Action, Manifest};
 use apiserver::internal::{Destination, Route, Routing};
+use bytes::Bytes;
+use client::Client;
+use futures_util::TryStreamExt;
 use object::Value;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs;
 use std::net::Ipv4Addr;
 use std::path::Path;
+use std::{fmt, fs};
 use tokio::net::TcpSocket;
 
 /// The directory below `$TMPDIR` in which controller-runtime looks for its certificate by default.
@@ -28,6 +32,65 @@ pub(crate) struct Endpoint<'a> {
     pub variables: Vec<(String, OsString)>,
     /// Keeps the port from being assigned again. On Linux, a server can bind it too, because this socket never listens.
     _reservation: Option<TcpSocket>,
+}
+
+/// The numbers of all calls of each admission webhook, and of those that have failed without rejecting their request.
+#[derive(Default)]
+pub(crate) struct Calls(BTreeMap<String, [u64; 2]>);
+
+/// Why the webhooks of a run were not tested.
+#[derive(Debug)]
+pub(crate) enum Unserved {
+    NoListener,
+    /// Every call of the webhook with this name has failed.
+    Failing(String),
+}
+
+impl fmt::Display for Unserved {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Unserved::NoListener => {
+                f.write_str("the operator does not listen at STANCHION_WEBHOOK_PORT, so its webhooks were not tested")
+            }
+            Unserved::Failing(name) => {
+                write!(
+                    f,
+                    "every call of the webhook {name} has failed and was ignored; check its path and its certificate"
+                )
+            }
+        }
+    }
+}
+
+impl Calls {
+    /// Reads the metrics of the server.
+    pub async fn read(client: &Client) -> Result<Calls, Cause> {
+        let response = client.forward(http::Request::get("/metrics").body(Bytes::new())?).await?;
+        let chunks: Vec<Bytes> = response.into_body().try_collect().await?;
+        Ok(Calls::parse(&String::from_utf8_lossy(&chunks.concat())))
+    }
+
+    fn parse(metrics: &str) -> Calls {
+        let mut calls = Calls::default();
+        for (column, family) in ["admission_duration_seconds_count{", "fail_open_count{"].into_iter().enumerate() {
+            let samples = metrics.lines().filter_map(|line| {
+                let sample = line.strip_prefix("apiserver_admission_webhook_")?.strip_prefix(family)?;
+                let (name, rest) = sample.split_once("name=\"")?.1.split_once('"')?;
+                Some((name, rest.rsplit(' ').next()?.parse::<u64>().ok()?))
+            });
+            samples.for_each(|(name, count)| calls.0.entry(name.to_owned()).or_default()[column] += count);
+        }
+        calls
+    }
+
+    /// Returns a webhook that has been called since `earlier`, and has always failed.
+    fn always_failing(&self, earlier: &Calls) -> Option<&str> {
+        let has_failed = |(name, [all, failed]): &(&String, &[u64; 2])| {
+            let [old_all, old_failed] = earlier.0.get(*name).copied().unwrap_or_default();
+            *failed > old_failed && failed - old_failed >= all.saturating_sub(old_all)
+        };
+        self.0.iter().find(has_failed).map(|(name, _)| name.as_str())
+    }
 }
 
 impl Certificate {
@@ -82,9 +145,20 @@ impl<'a> Endpoint<'a> {
         Ok(Endpoint { port, certificate, variables, _reservation: reservation })
     }
 
-    /// Returns whether a webhook is routed to the port, and nothing listens there.
-    pub async fn is_unserved(&self) -> bool {
-        self.certificate.is_needed() && tokio::net::TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.is_err()
+    /// Returns whether a webhook is routed to the port.
+    pub fn is_needed(&self) -> bool {
+        self.certificate.is_needed()
+    }
+
+    /// Returns why the operator has not served its webhooks since some `earlier` calls, if it has not.
+    pub async fn unserved(&self, earlier: &Calls, client: &Client) -> Result<Option<Unserved>, Cause> {
+        if !self.is_needed() {
+            return Ok(None);
+        }
+        if tokio::net::TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.is_err() {
+            return Ok(Some(Unserved::NoListener));
+        }
+        Ok(Calls::read(client).await?.always_failing(earlier).map(|name| Unserved::Failing(name.to_owned())))
     }
 
     /// Returns the server's routes to this endpoint. They still work after the operator has injected a CA of its own.

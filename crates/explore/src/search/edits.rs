@@ -3,9 +3,9 @@
 use super::history::{Comparison, Failure, History, SAMPLES};
 use crate::edit::Edit;
 use crate::generate::{self, Candidate};
+use crate::recording::Recording;
 use crate::reference;
 use crate::rig::Rejection;
-use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Id, Symptom};
 use crate::verdict::edit_shortfall;
@@ -75,7 +75,8 @@ impl History<'_> {
     }
 
     /// Selects the first effective edit for all faults. Each edit that creates or deletes another object than the
-    /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data.
+    /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data. Every
+    /// effective edit follows an upgrade.
     fn sequences(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Sequence>, Error> {
         let first = tried.iter().position(|result| result.coverage == Coverage::Applied);
         let mut covered = BTreeSet::new();
@@ -84,7 +85,8 @@ impl History<'_> {
             let known = covered.len();
             covered.extend(result.turnover.iter().flatten());
             let is_new = covered.len() > known;
-            if !is_new && Some(index) != first {
+            let follows_upgrade = self.search.checks.upgrade_from.is_some() && result.coverage == Coverage::Applied;
+            if !is_new && !follows_upgrade && Some(index) != first {
                 continue;
             }
             let mut actions = self.steps(case)?;

@@ -1,12 +1,13 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{ATTEMPTS, REFERENCES, Search};
-use crate::evidence::{failing, halted, never_ready, problems};
+use crate::evidence::{halted, problems};
 use crate::inputs::{self, Differences};
+use crate::recording::Recording;
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
-use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
+use crate::shortcoming::{self, Shortcoming};
 use crate::state::{Baseline, Checkpoint, Object, Symptom};
 use crate::workloads::has_unready_pods;
 use crate::{Error, Finding, Limit, Oracle, Scope};
@@ -299,15 +300,12 @@ impl<'a> History<'a> {
     /// Returns whether the operator did its work as well as it does for the user's own steps.
     pub fn works(&self, run: &Recording) -> bool {
         let runs = self.given.runs.read();
-        let strictness = self.search.runner.rules.strictness;
-        let has_resource = |run: &Recording| {
-            run.checkpoints.iter().flat_map(|state| &state.objects).any(|object| object.id.builtin_kind().is_empty())
-        };
-        let is_idle = !has_resource(run) && has_resource(&runs[0]);
-        run.unresolved.is_subset(&runs[0].unresolved)
-            && failing(run).is_subset(&failing(&runs[0]))
-            && never_ready(&run.checkpoints, strictness).is_subset(&never_ready(&runs[0].checkpoints, strictness))
-            && (is_idle || !reference::children(run).is_empty() || reference::children(&runs[0]).is_empty())
+        let courses = [run, &runs[0]].map(Recording::course);
+        let [own, mut usual] = courses.map(|course| shortcoming::of(course, &self.search.runner.rules));
+        if courses.map(|course| course.resources().next().is_some()) == [false, true] {
+            usual.insert(Shortcoming::Childless);
+        }
+        own.is_subset(&usual)
     }
 
     /// Runs some steps, waits for `--patience` after the last, and returns the run if it has the symptom.

@@ -5,11 +5,12 @@ use crate::checks::Strictness;
 use crate::custody::{self, Intent, Period};
 use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
+use crate::recording::Recording;
 use crate::reference::{self, Reference};
 use crate::report::{self, PODS, fails_without_crd, missing_crds, obstacle, rejections, remedies};
 use crate::rig::{Activity, Rejection, Write};
-use crate::run::Recording;
 use crate::scenario::{Action, Sequence, Step};
+use crate::shortcoming::{self, Shortcoming};
 use crate::state::{Baseline, Change, Checkpoint, Id, Symptom};
 use crate::verdict::missing_work;
 use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
@@ -68,19 +69,14 @@ impl Search<'_> {
         for request in &runs[0].tolerated {
             self.outcome.lock().hints.insert(format!("the operator keeps repeating {request} without any fault"));
         }
-        let mut never_ready = evidence::never_ready(&runs[0].checkpoints, self.runner.rules.strictness);
         if self.checks.pending_pods {
             self.warn("--pending-pods keeps Pods from starting, so the work that follows was not explored".to_owned());
-            // An operator that has requested no Pod cannot be waiting for one.
-            let mut writes = runs[0].activities.iter().skip(1).flat_map(|activity| &activity.writes);
-            if writes.any(|write| write.id.is_workload() || write.id.builtin_kind() == "Pod") {
-                never_ready.clear();
-            }
         }
+        let is_unready = self.note_shortcomings(&runs[0], is_declared);
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         let has_findings = !self.outcome.lock().report.findings.is_empty();
         // A finding can cut the steps short, and a resource that is never ready has its own doubt.
-        let is_explained = !never_ready.is_empty() || has_findings;
+        let is_explained = is_unready || has_findings;
         let is_replay = matches!(self.options.scope, Scope::Replay(_));
         if let Some(doubt) = evidence.and_then(|evidence| missing_work(evidence, self.checks, is_replay))
             && is_given
@@ -88,19 +84,13 @@ impl Search<'_> {
         {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
         }
-        if is_given && runs[0].lacks_webhook {
-            let message = "the operator does not listen at STANCHION_WEBHOOK_PORT, so its webhooks were not tested";
-            self.doubt(Some(Limit::MissingWork), message.to_owned());
+        if let Some(cause) = runs[0].unserved_webhooks.as_ref().filter(|_| is_given) {
+            self.doubt(Some(Limit::MissingWork), cause.to_string());
         }
         if is_declared && is_strict {
             self.note_missing_crds(&reference.sequence.actions, &runs[0]);
             for id in evidence::neglected(&reference.sequence.actions, &runs[0], &self.controlled_kinds) {
                 self.doubt(Some(Limit::MissingWork), format!("the operator did nothing for {id}"));
-            }
-            // An operator may return an error in order to wait for its Pods.
-            for name in evidence::failing(&runs[0]).into_iter().filter(|_| !self.checks.pending_pods) {
-                let message = format!("the log has a recurring \"Reconciler error\" for {name:?} without any fault");
-                self.doubt(Some(Limit::NeverReady), message);
             }
         }
         if is_given && !has_findings {
@@ -112,17 +102,8 @@ impl Search<'_> {
         if is_declared {
             self.note_missing_references(&runs[0]);
         }
-        if is_declared && never_ready.is_empty() {
+        if is_declared && !is_unready {
             self.note_stalled_workloads(&runs[0]);
-        }
-        for id in never_ready {
-            let remedy = obstacle(&runs[0]).unwrap_or_else(|| match self.checks.pending_pods {
-                true => "the operator created no workload, so it does not wait for a Pod".to_owned(),
-                false => format!("pass any object that it refers to with --setup, raise --settle, or {PODS}"),
-            });
-            let message = format!("{id} never became ready; {remedy}");
-            // A derived sequence may lack the later step that makes the resource ready.
-            if is_declared { self.doubt(Some(Limit::NeverReady), message) } else { self.warn(message) }
         }
         for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
             let applies_resource = matches!(action.step, Step::Apply(_))
@@ -145,6 +126,39 @@ impl Search<'_> {
                 if is_strict { self.doubt(Some(Limit::MissingWork), message) } else { self.warn(message) }
             }
         }
+    }
+
+    /// Records the resources that stay unready or keep failing, and returns whether one is unready without an excuse.
+    /// `is_declared` is false for a derived sequence, which may lack the later step that they need.
+    fn note_shortcomings(&self, run: &Recording, is_declared: bool) -> bool {
+        let rules = &self.runner.rules;
+        let remedy = || match obstacle(run) {
+            Some(cause) => cause,
+            None if rules.has_pending_pods => "the operator created no workload for which it could wait".to_owned(),
+            None => format!("pass any object that it refers to with --setup, raise --settle, or {PODS}"),
+        };
+        let mut is_unready = false;
+        for shortcoming in shortcoming::of(run.course(), rules) {
+            match shortcoming {
+                Shortcoming::Unready { awaits_pods: false, .. } => {
+                    let message = format!("{shortcoming}; {}", remedy());
+                    if is_declared {
+                        self.doubt(Some(Limit::NeverReady), message)
+                    } else {
+                        self.warn(message)
+                    }
+                    is_unready = true;
+                }
+                Shortcoming::Failing { awaits_pods, .. } if is_declared && rules.strictness == Strictness::Strict => {
+                    match awaits_pods {
+                        true => self.warn(format!("{shortcoming}, which is assumed to wait for its Pods")),
+                        false => self.doubt(Some(Limit::NeverReady), format!("{shortcoming} without any fault")),
+                    }
+                }
+                _ => {}
+            }
+        }
+        is_unready
     }
 
     /// Records the fields on which the references disagree, and the doubts that follow from them.
@@ -217,15 +231,10 @@ impl Search<'_> {
         }
     }
 
-    /// Returns whether a pass needs the Pods of the operator's workloads to start.
-    fn needs_pods(&self) -> bool {
-        self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods
-    }
-
     /// Records a doubt for each workload of the operator whose Pods do not start, although no resource reports that.
     fn note_stalled_workloads(&self, run: &Recording) {
-        for id in workloads::stalled(&run.checkpoints).into_iter().filter(|id| self.needs_pods() && run.has_written(id))
-        {
+        let needs_pods = self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods;
+        for id in workloads::stalled(&run.checkpoints).into_iter().filter(|id| needs_pods && run.has_written(id)) {
             let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
             self.doubt(Some(Limit::NeverReady), format!("{id} is left without a ready Pod; {remedy}"));
         }
@@ -240,7 +249,9 @@ impl Search<'_> {
             }
             let key = key.as_ref().map(|key| format!("the key {key} of ")).unwrap_or_default();
             let message = format!("{workload} needs {key}{needed}, which is absent, so real Pods would not start");
-            if self.needs_pods() && !workloads::is_left_to_others(&need, &run.checkpoints) {
+            if self.runner.rules.strictness == Strictness::Strict
+                && !workloads::is_left_to_others(&need, &run.checkpoints)
+            {
                 self.doubt(Some(Limit::NeverReady), format!("{message}; create it, or pass it with --setup"));
             } else {
                 self.outcome.lock().hints.insert(message);
@@ -272,6 +283,7 @@ impl Search<'_> {
             periods.push(Period { end, intent: Intent::Addition, user_commits: BTreeSet::new() });
             let baseline = reference::guide(&reference.runs.read(), None).baseline;
             self.note_losses(&periods, &baseline, &format!("if {perturbation}"));
+            self.note_earlier_version(reference, run, perturbation.step);
         }
         let mut hinted = self.hinted.lock();
         for difference in &run.hints {
@@ -280,6 +292,20 @@ impl Search<'_> {
                 self.outcome.lock().hints.insert(format!("this may be intended: {difference} if {perturbation}"));
             }
         }
+    }
+
+    /// Records a doubt if the earlier version has got less far than the new one by the step after which it is replaced.
+    /// The upgrade is then more like an installation.
+    fn note_earlier_version(&self, reference: &Reference, upgrade: &Recording, step: usize) {
+        let runs = reference.runs.read();
+        let shortcomings = |run| Recording::until(run, step).map(|course| shortcoming::of(course, &self.runner.rules));
+        let (Some(earlier), Some(new)) = (shortcomings(upgrade), shortcomings(&runs[0])) else { return };
+        let Some(shortcoming) = earlier.difference(&new).next() else { return };
+        let remedy = match shortcoming {
+            Shortcoming::Rejected(request) => remedies(&[(*request).clone()].into(), &self.runner),
+            _ => String::new(),
+        };
+        self.doubt(Some(Limit::Incomplete), format!("the earlier version did not work: {shortcoming}{remedy}"));
     }
 
     /// Records a hint for each part of an undisturbed run that counts as correct without a proof.

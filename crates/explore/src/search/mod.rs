@@ -14,10 +14,11 @@ use crate::plan::plan;
 use crate::pool::{self, Meter};
 use crate::priority::{self, Planned};
 use crate::project::{self, Project};
+use crate::recording::Recording;
 use crate::reference::{self, Reference, stuck_deletions};
 use crate::report::{last_request, missing_crds, unusable};
 use crate::rig::{Certificate, remove_ca_bundles};
-use crate::run::{Recording, Runner, Trial};
+use crate::run::{Runner, Trial};
 use crate::scenario::{Action, Sequence};
 use crate::state::{Object, Rules, Symptom};
 use crate::verdict::{Extras, shortfall};
@@ -643,7 +644,7 @@ impl Search<'_> {
     fn replay_without_fault(&self, actions: &[Action], run: &Recording) -> Replay {
         let mut replay = self.replay(actions);
         // The run is wrong, and may have too many objects.
-        replay.children = reference::children(run).into_keys().map(|kind| (kind, 1)).collect();
+        replay.children = run.course().children().into_keys().map(|kind| (kind, 1)).collect();
         replay
     }
 

@@ -1,7 +1,7 @@
 //! Reports the results of a step that may be intended: as a doubt if work may be missing, and otherwise as a hint.
 
 use super::history::History;
-use crate::run::Recording;
+use crate::recording::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Checkpoint, Id, Object, Symptom, is_within};
 use crate::workloads::kept_templates;

@@ -1,0 +1,64 @@
+//! Decides whether the operator has finished its work in some undisturbed steps.
+
+use crate::evidence::never_ready;
+use crate::recording::Course;
+use crate::rig::Rejection;
+use crate::state::{Id, Rules};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// A sign that the operator has stopped before the end of its work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Shortcoming<'a> {
+    /// A request has never succeeded.
+    Rejected(&'a Rejection),
+    /// The reconciliation of the resource with this name keeps failing.
+    Failing { name: &'a str, awaits_pods: bool },
+    /// A custom resource was not ready after any step.
+    Unready { id: &'a Id, awaits_pods: bool },
+    /// The operator has no object of its own.
+    Childless,
+}
+
+impl fmt::Display for Shortcoming<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Shortcoming::Rejected(request) => write!(f, "the server rejected {request}"),
+            Shortcoming::Failing { name, .. } => write!(f, "the log has a recurring \"Reconciler error\" for {name:?}"),
+            Shortcoming::Unready { id, .. } => write!(f, "{id} never became ready"),
+            Shortcoming::Childless => f.write_str("the operator created no object"),
+        }
+    }
+}
+
+/// Returns the shortcomings at the end of some steps.
+pub(crate) fn of<'a>(course: Course<'a>, rules: &Rules) -> BTreeSet<Shortcoming<'a>> {
+    let awaits_pods = |name: &str| rules.has_pending_pods && has_requested_pods(course, name);
+    let rejected = course.activities.last().into_iter().flat_map(|last| &last.unresolved).map(Shortcoming::Rejected);
+    let failing = failing(course).into_iter().map(|name| Shortcoming::Failing { name, awaits_pods: awaits_pods(name) });
+    let unready = never_ready(course.checkpoints, rules.strictness).into_iter();
+    let unready = unready.map(|id| Shortcoming::Unready { id, awaits_pods: awaits_pods(&id.name) });
+    let childless = course.children().is_empty().then_some(Shortcoming::Childless);
+    rejected.chain(failing).chain(unready).chain(childless).collect()
+}
+
+/// Returns the names of the resources whose reconciliation keeps failing after a step, and gets no further in a later one.
+fn failing(course: Course<'_>) -> BTreeSet<&str> {
+    let mut failing = BTreeSet::new();
+    for activity in course.activities {
+        failing.retain(|name| !activity.writes.iter().any(|write| write.id.name.contains(name)));
+        failing.extend(activity.failing.iter().map(String::as_str));
+    }
+    failing
+}
+
+/// Returns whether the operator has requested Pods for which the resource with a name may wait. It can need those of
+/// another kind, as the user of a database does, but not those of its own kind.
+fn has_requested_pods(course: Course<'_>, name: &str) -> bool {
+    let runs_pods = |id: &Id| id.is_workload() || id.builtin_kind() == "Pod";
+    let owns_pods =
+        |id: &Id| course.checkpoints.iter().any(|state| state.dependents(&[id].into()).into_iter().any(runs_pods));
+    let lags = |id: &Id| !owns_pods(id) && course.resources().any(|other| other.kind == id.kind && owns_pods(other));
+    let mut writes = course.activities.iter().skip(1).flat_map(|activity| &activity.writes);
+    writes.any(|write| runs_pods(&write.id)) && !course.resources().any(|id| id.name == name && lags(id))
+}
