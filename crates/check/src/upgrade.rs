@@ -84,7 +84,13 @@ pub(crate) fn name_changes(error: &mut Diagnostic, old: &Value, new: &Value) {
     let steps = path::parse(&error.field, false);
     let versions = origin::follow(old, &steps).zip(origin::follow(new, &steps)).filter(|_| !steps.is_empty());
     let differences = versions.into_iter().flat_map(|(before, after)| diff::differences(&error.field, before, after));
-    let changed = Vec::from_iter(differences.map(|it| it.field).filter(|field| *field != error.field));
+    // The rule for a StatefulSet quotes the fields that may change.
+    let exempt = rule.split_once("other than").map_or("", |(_, names)| names);
+    let is_blamed = |field: &String| {
+        let key = field.strip_prefix(&error.field).and_then(|rest| rest.split(['.', '[']).nth(1));
+        key.is_some_and(|key| !exempt.contains(&format!("'{key}'")))
+    };
+    let changed = Vec::from_iter(differences.map(|it| it.field).filter(is_blamed));
     let more = if changed.len() > NAMED_CHANGES { " and others" } else { "" };
     error.message = match changed[..changed.len().min(NAMED_CHANGES)].join(", ") {
         fields if fields.is_empty() => rule,

@@ -50,6 +50,8 @@ pub struct Manifest {
     pub(crate) duplicates: Vec<String>,
     /// The fields of `metadata` that tie an exported object to its cluster. They have been removed from `value`.
     pub(crate) preconditions: Vec<&'static str>,
+    /// The document, without its items, if that is a list.
+    pub(crate) list: Option<Arc<Value>>,
     /// Whether it belongs to a Helm release that the repository declares.
     pub(crate) is_of_release: bool,
     /// Whether it comes from the `crds` directory of a chart.
@@ -58,7 +60,7 @@ pub struct Manifest {
     pub(crate) ends_with_revision: bool,
     /// Whether it is a Secret whose chart generates other values in each rendering. It is set only for a review.
     pub(crate) has_generated_data: bool,
-    /// Whether each upgrade or sync of its release is known to replace those values.
+    /// Whether the installation, upgrade or sync that renders it is known to replace those values.
     pub(crate) is_regenerated: bool,
     /// Whether it is a Namespace that Argo CD applies for `managedNamespaceMetadata`, and never deletes.
     pub(crate) is_untracked: bool,
@@ -171,6 +173,7 @@ impl Manifest {
             phase: None,
             duplicates,
             preconditions: Vec::new(),
+            list: None,
             is_of_release: false,
             is_chart_crd: false,
             ends_with_revision: false,
@@ -309,6 +312,7 @@ impl Manifest {
             return out.push(self);
         };
         let Some(Value::Array(items)) = self.value.remove_at(&["items"]) else { return };
+        let list = self.list.take().unwrap_or_else(|| Arc::new(self.value.clone()));
         for (index, mut value) in items.into_iter().enumerate() {
             if value.as_object().is_some() && type_of(&value) == ("", "", "") {
                 value.set_at(&["apiVersion"], self.value.get("apiVersion").cloned().unwrap_or_default());
@@ -319,7 +323,7 @@ impl Manifest {
                 value.set_at(&["sops"], metadata.clone());
             }
             let item = Manifest::new(Fragment { value, place: self.place.child("items").child(index) });
-            Manifest { duplicates: std::mem::take(&mut self.duplicates), ..item }.expand(out);
+            Manifest { duplicates: std::mem::take(&mut self.duplicates), list: Some(list.clone()), ..item }.expand(out);
         }
     }
 }

@@ -61,11 +61,6 @@ impl Place {
         Arc::ptr_eq(&self.document, &other.document) && self.prefix == other.prefix
     }
 
-    /// Returns whether it is a whole document, unlike an item of a list.
-    pub fn is_document(&self) -> bool {
-        self.prefix.is_empty()
-    }
-
     /// Returns the first line of the document.
     pub fn start(&self) -> usize {
         self.document.lines.start

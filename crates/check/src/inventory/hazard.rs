@@ -1,6 +1,6 @@
 //! The harm that the next sync or upgrade does to an object, whenever it comes and whatever triggers it.
 
-use super::{Entry, Method, Removal, Update};
+use super::{Entry, Method, Operation, Removal, Update};
 use crate::repository::fields::given;
 
 /// A standing hazard with its cause. A later variant is worse.
@@ -38,14 +38,16 @@ impl Entry<'_> {
         if deployer.request(manifest).update == Update::Skip {
             return None;
         }
-        if let Some(cause) = deployer.recreation(object, object) {
+        if let Some(cause) = deployer.recreation(object, object, Operation::Upgrade) {
             return Some(Hazard::Deletion(cause));
         }
         let is_hook = deployer.runs_as_hook(object);
         if manifest.ends_with_revision && !is_hook && deployer.deletes(object, Removal::Prune) {
             return Some(Hazard::Deletion("the next revision of its release has no object of this name"));
         }
-        if let Some(cause) = deployer.deletion_on_failure(object, self, true).filter(|_| deployer.tracks(manifest)) {
+        if let Some(cause) =
+            deployer.deletion_on_failure(object, self, Operation::Upgrade).filter(|_| deployer.tracks(manifest))
+        {
             return Some(Hazard::DeletionOnFailure(cause));
         }
         let is_rejected = manifest.kind() == "PersistentVolumeClaim"

@@ -5,10 +5,19 @@ use crate::input::is_crd;
 use crate::unknown::known_prefix;
 use object::Value;
 
+/// An action of Helm on a release. Each rollout of another deployer counts as an upgrade.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Operation {
+    Install,
+    Upgrade,
+    Uninstall,
+}
+
 /// When a hook runs, and when its object is deleted.
 pub(super) struct Hook {
     pub runs_in_installation: bool,
     pub runs_in_updates: bool,
+    runs_in_uninstallation: bool,
     has_unknown_phase: bool,
     pub is_deleted_before: bool,
     pub is_deleted_after: bool,
@@ -38,6 +47,18 @@ impl Deployer {
     pub fn leaves_hook(&self, object: &Value) -> bool {
         self.hook(object)
             .is_some_and(|hook| (hook.runs_in_installation || hook.runs_in_updates) && !hook.is_deleted_after)
+    }
+
+    /// Returns whether an operation runs an object as a hook, and deletes it before or after that, even with `keep`.
+    pub fn deletes_hook(&self, object: &Value, operation: Operation) -> bool {
+        self.hook(object).is_some_and(|hook| {
+            let runs = match operation {
+                Operation::Install => hook.runs_in_installation,
+                Operation::Upgrade => hook.runs_in_updates,
+                Operation::Uninstall => hook.runs_in_uninstallation,
+            };
+            runs && (hook.is_deleted_before || hook.is_deleted_after)
+        })
     }
 
     /// Returns whether an update meets the object that the last run of a hook has left.
@@ -83,9 +104,9 @@ impl Deployer {
                 || is_argo && has("argocd.argoproj.io/hook-delete-policy", of_argo)
         };
         // Argo CD's own phases take precedence, and every sync is also an installation.
-        let is_installation = has_event(&["pre-install", "post-install"]);
-        let is_disabled = self.is_set(&["spec", "upgrade", "disableHooks"]);
-        let is_upgrade = has_event(&["pre-upgrade", "post-upgrade"]) && !is_disabled || is_argo && is_installation;
+        let runs_in = |action, events: &[&str]| has_event(events) && !self.is_set(&["spec", action, "disableHooks"]);
+        let is_installation = runs_in("install", &["pre-install", "post-install"]);
+        let is_upgrade = runs_in("upgrade", &["pre-upgrade", "post-upgrade"]) || is_argo && is_installation;
         let runs = has_phase(&["PreSync", "Sync", "PostSync"]) || is_upgrade && !has_phase(&["SyncFail", "Skip"]);
         let on_success = has_policy("hook-succeeded", "HookSucceeded");
         let on_failure = has_policy("hook-failed", "HookFailed");
@@ -97,6 +118,7 @@ impl Deployer {
         Some(Hook {
             runs_in_installation: is_installation,
             runs_in_updates: runs,
+            runs_in_uninstallation: runs_in("uninstall", &["pre-delete", "post-delete"]),
             has_unknown_phase: is_argo
                 && hook.annotation("argocd.argoproj.io/hook").is_some()
                 && !runs

@@ -31,11 +31,16 @@ impl Interim {
         if let Interim::Built(_, manifests) = self { manifests } else { &[] }
     }
 
-    /// Returns whether the build succeeds without an object.
-    pub fn lacks(&self, object: &Value) -> bool {
-        let is_copy = |other: &Manifest| {
+    /// Returns its versions of an object.
+    pub fn copies<'a>(&'a self, object: &'a Value) -> impl Iterator<Item = &'a Value> {
+        let is_copy = move |other: &&Manifest| {
             other.name() == object.name() && identity(&other.value, "default") == identity(object, "default")
         };
-        matches!(self, Interim::Built(..)) && !object.name().is_empty() && !self.manifests().iter().any(is_copy)
+        self.manifests().iter().filter(is_copy).map(|copy| &copy.value)
+    }
+
+    /// Returns whether the build succeeds without an object.
+    pub fn lacks(&self, object: &Value) -> bool {
+        matches!(self, Interim::Built(..)) && !object.name().is_empty() && self.copies(object).next().is_none()
     }
 }

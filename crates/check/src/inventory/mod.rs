@@ -20,11 +20,12 @@ pub(crate) use deployer::{
     Deployer, Extent, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_have_flux_option,
 };
 pub(crate) use hazard::Hazard;
+pub(crate) use hook::Operation;
 pub(crate) use interim::{Interim, Removed};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;
 pub(crate) use release::release_name;
-pub(crate) use removal::{Removal, has_keep_policy};
+pub(crate) use removal::{KEEP_IN_UPGRADES, RESOURCE_POLICY, Removal, has_keep_policy};
 pub(crate) use request::{Method, Request, Update};
 pub(crate) use retained::Retained;
 pub(crate) use site::{Site, UNKNOWN_CLUSTER, excludes_some};
@@ -127,7 +128,10 @@ pub(crate) struct Entry<'a> {
 impl Entry<'_> {
     /// Returns whether it is a Secret with generated values that outlast a rollout.
     pub fn has_password(&self) -> bool {
-        self.manifest.has_generated_data && !self.deployer.runs_as_hook(&self.manifest.value)
+        let Entry { manifest, deployer, .. } = *self;
+        manifest.has_generated_data
+            && self.remains(false)
+            && !deployer.deletes_hook(&manifest.value, Operation::Upgrade)
     }
 
     /// Returns `Some` if the object stands for a `helm upgrade` that the user runs. A known deployer takes precedence.

@@ -1,7 +1,7 @@
 //! The objects that a deployer deletes.
 
 use super::hook::is_helm_hook;
-use super::{Deployer, Entry, Method, Request, Tool, Update, has_argo_option, has_flux_option};
+use super::{Deployer, Entry, Method, Operation, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
 use crate::repository::fields::text;
 use crate::unknown::may_equal;
@@ -10,6 +10,9 @@ use object::Value;
 const FLUX_PRUNE: &[&str] = &["spec", "prune"];
 const ARGO_PRUNE: &[&str] = &["spec", "syncPolicy", "automated", "prune"];
 const ARGO_FINALIZER: &str = "resources-finalizer.argocd.argoproj.io";
+pub(crate) const RESOURCE_POLICY: &str = "helm.sh/resource-policy";
+/// Stands for `keep` on an item of a list that lacks it. An upgrade reads the item, but an uninstallation reads the list.
+pub(crate) const KEEP_IN_UPGRADES: &str = "keep (only in upgrades)";
 
 /// Why a deployer would delete an object.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -18,11 +21,13 @@ pub(crate) enum Removal {
     Prune,
     /// The deployer itself is deleted.
     Cascade,
+    /// Its Helm release is uninstalled and installed again. A suspension only delays that.
+    Reinstallation,
 }
 
-/// Returns whether an object is marked so that Helm does not prune it.
+/// Returns whether an object is marked so that Helm never deletes it.
 pub(crate) fn has_keep_policy(object: &Value) -> bool {
-    object.annotation("helm.sh/resource-policy") == Some("keep")
+    object.annotation(RESOURCE_POLICY) == Some("keep")
 }
 
 impl Deployer {
@@ -32,6 +37,9 @@ impl Deployer {
         // Only recent versions of Argo CD also read the sync options from the Application.
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
+            (Tool::Flux | Tool::Argo | Tool::ArgoSet, Removal::Reinstallation) => {
+                self.deletes(object, Removal::Cascade)
+            }
             (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.may_skip_updates(object) => false,
             (Tool::Flux, Removal::Prune) => self.may_be_set(FLUX_PRUNE),
             (Tool::Flux | Tool::Helm, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
@@ -59,6 +67,12 @@ impl Deployer {
             (Tool::ArgoSet, Removal::Prune) if !self.has_own_policy => true,
             (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]
                 .contains(&text(&self.object, &["spec", "syncPolicy", "applicationsSync"])),
+            (Tool::Helm, Removal::Prune) => {
+                !is_helm_hook(object)
+                    && !is_kept_by_helm
+                    && object.annotation(RESOURCE_POLICY) != Some(KEEP_IN_UPGRADES)
+            }
+            (Tool::Helm, _) if is_helm_hook(object) => self.deletes_hook(object, Operation::Uninstall),
             (Tool::Helm, _) => !is_kept_by_helm,
         }
     }
@@ -88,15 +102,17 @@ impl Deployer {
         !manifest.is_untracked && (!manifest.is_chart_crd || self.tool != Tool::Helm && self.updates_chart_crds())
     }
 
-    /// Returns why a sync deletes an object and creates it again, even if the update from `old` to `new` is valid or empty.
-    pub fn recreation(&self, old: &Value, new: &Value) -> Option<&'static str> {
+    /// Returns why a rollout deletes an object and creates it again, even if the update from `old` to `new` is valid or empty.
+    pub fn recreation(&self, old: &Value, new: &Value, operation: Operation) -> Option<&'static str> {
         let is_hook = |object| self.runs_as_hook(object);
         if is_hook(new) && !is_hook(old) {
             return Some("it becomes a hook, so it is deleted and created again");
         }
-        if self.hook(new).is_some_and(|hook| hook.runs_in_updates && (hook.is_deleted_before || hook.is_deleted_after))
-        {
-            return Some("it is a hook that each update deletes and creates again");
+        if self.deletes_hook(new, operation) {
+            return Some(match operation {
+                Operation::Install => "it is a hook that the installation of a release deletes and creates again",
+                _ => "it is a hook that each update deletes and creates again",
+            });
         }
         let is_replaced = self.request_for(new) == Request { method: Method::Replace, update: Update::Force };
         let is_synced = old != new || !self.skips_unchanged();
@@ -105,13 +121,13 @@ impl Deployer {
     }
 
     /// Returns why an object is deleted if a sync, an installation or an upgrade fails, whatever the cause of the failure is.
-    /// `before` is its previous version, and `is_installed` is whether the previous revision has this deployer.
-    pub fn deletion_on_failure(&self, object: &Value, before: &Entry, is_installed: bool) -> Option<&'static str> {
+    /// `before` is its previous version.
+    pub fn deletion_on_failure(&self, object: &Value, before: &Entry, operation: Operation) -> Option<&'static str> {
         if let Some(hook) = self.hook(object) {
             return hook.is_deleted_on_failure.then_some("it is a hook that a failed sync deletes");
         }
         let is_adopted = self.tool == Tool::Helm && !is_helm_hook(object) && !self.has_in_release(before);
-        let action = if is_adopted && !is_installed { "install" } else { "upgrade" };
+        let action = if is_adopted && operation == Operation::Install { "install" } else { "upgrade" };
         let remediation = |key| ["spec", action, "remediation", key];
         let retries = self.object.at(&remediation("retries")).and_then(Value::as_int);
         let has_retries = retries.map_or(self.is_unknown(&remediation("retries")), |retries| retries != 0);

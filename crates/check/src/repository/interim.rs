@@ -1,7 +1,7 @@
 //! Builds the current files with a deployer's previous settings, because it can see a commit before its parent updates or
 //! deletes it.
 
-use super::fields::{is_true, spec_of};
+use super::fields::{is_true, spec_of, text};
 use super::references::References;
 use super::sources::{Declared, Source, Written};
 use super::{Context, flux, paths, snapshot};
@@ -18,7 +18,8 @@ use std::sync::Arc;
 pub(super) fn complete_settings(settings: &mut Vec<Manifest>, references: &References) {
     let Some(own) = settings.first() else { return };
     let named = inputs("spec", spec_of(&own.value), own.value.namespace());
-    let targets = named.into_iter().map(|input| input.target).chain([["ArtifactGenerator", "", ""]]);
+    let generator = ["ArtifactGenerator", "", text(&own.value, &["spec", "sourceRef", "name"])];
+    let targets = named.into_iter().map(|input| input.target).chain([generator]);
     let found = targets.flat_map(|target| references.closest(target, own)).chain(flux::sources_of(own, references));
     settings.extend(found.cloned().collect::<Vec<_>>());
 }

@@ -13,7 +13,7 @@ use base64::Engine;
 use object::Value;
 use object::internal::spelling::distance;
 use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The objects by kind and name, with their canonical files. Several clusters can each have their own.
 #[derive(Default)]
@@ -39,13 +39,18 @@ pub(super) fn reference<'a>(fields: &'a Value, default_namespace: &'a str) -> Re
 impl References {
     pub fn add<'a>(&mut self, manifests: impl IntoIterator<Item = &'a Manifest>) {
         for manifest in manifests {
-            let name = match type_of(&manifest.value) {
-                ("", _, "ConfigMap" | "Secret") | ("source.toolkit.fluxcd.io", ..) => manifest.name(),
-                ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => "",
+            let names = match type_of(&manifest.value) {
+                ("", _, "ConfigMap" | "Secret") | ("source.toolkit.fluxcd.io", ..) => vec![manifest.name()],
+                // A generator is found by the names of its artifacts.
+                ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => {
+                    list(&manifest.value, &["spec", "artifacts"]).iter().map(|it| text(it, &["name"])).collect()
+                }
                 _ => continue,
             };
-            let copies = self.0.entry((manifest.kind().to_owned(), name.to_owned())).or_default();
-            copies.push((manifest.clone(), paths::canonical(manifest.file())));
+            for name in names {
+                let copies = self.0.entry((manifest.kind().to_owned(), name.to_owned())).or_default();
+                copies.push((manifest.clone(), paths::canonical(manifest.file())));
+            }
         }
     }
 
@@ -82,26 +87,6 @@ impl References {
             Some(similar) => (Severity::Warning, format!("; did you mean {similar}?")),
             None => (Severity::Note, String::new()),
         }
-    }
-
-    /// Returns the references to the sources of a generated artifact.
-    pub fn artifact_origins(&self, name: &str) -> Vec<&Value> {
-        let generates =
-            |it: &&Value| list(it, &["spec", "artifacts"]).iter().any(|artifact| text(artifact, &["name"]) == name);
-        let generators = self.get("ArtifactGenerator", "").map(|(manifest, _)| &manifest.value).filter(generates);
-        generators.flat_map(|generator| list(generator, &["spec", "sources"])).collect()
-    }
-
-    /// Translates a path in a generated artifact into the paths that may have been copied there.
-    pub fn artifact_sources(&self, name: &str, path: &Path) -> Vec<PathBuf> {
-        let artifacts = self.get("ArtifactGenerator", "").flat_map(|(it, _)| list(&it.value, &["spec", "artifacts"]));
-        let rules = artifacts.filter(|it| text(it, &["name"]) == name).flat_map(|artifact| list(artifact, &["copy"]));
-        let source = |rule: &Value| {
-            // Both start with the alias of a source, such as `@artifact/`.
-            let [from, to] = ["from", "to"].map(|key| text(rule, &[key]).split_once('/').map_or("", |(_, rest)| rest));
-            Some(Path::new(from.trim_end_matches('*')).join(path.strip_prefix(to).ok()?))
-        };
-        rules.filter_map(source).collect()
     }
 
     /// Returns the text of a source and its position, or records why the release lacks it.

@@ -3,7 +3,7 @@
 use super::argo::{self, Target};
 use super::build_options::BuildOption;
 use super::fields::{given, is_true, list, text};
-use super::flux::{self, Kustomization, Scan};
+use super::flux::{self, Artifact, Kustomization, Scan};
 use super::helm::{self, Owner, Release};
 use super::plan::{Plan, Planner, kustomization_file};
 use super::references::References;
@@ -20,6 +20,8 @@ use crate::unknown::has_placeholder;
 use object::{Value, map};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+const UNKNOWN_ARTIFACT: &str = "not checked: the files that the ArtifactGenerator assembles are unknown";
 
 /// A selected file, as it is written.
 pub(super) struct Written<'a> {
@@ -377,18 +379,23 @@ impl<'a> Declared<'a> {
             return self.build.gap(Gap::OtherRepository, owner.finding(Severity::Note, "path", message));
         }
         let source = flux.source(references, &context.names);
-        let Some((directory, ignore)) = flux.directory(context, references) else {
+        let artifact = Artifact::of(&flux.manifest, references);
+        let path = paths::within(flux.path());
+        let Some((directory, mut ignore)) = flux.directory(context, references) else {
             self.build.uses_repository = source.is_own || has_placeholder(flux.path());
             if has_placeholder(flux.path()) {
                 let known: PathBuf = flux.path().split('/').take_while(|step| !has_placeholder(step)).collect();
                 let directory = context.names.top(flux.manifest.file()).map(|top| top.join(known));
                 self.build.opaque(Opaque::Source, Vec::from_iter(directory));
-            } else if !flux.mirrors_repository(references) || paths::within(flux.path()) == Path::new("") {
+            } else if !flux.mirrors_repository(references) || path == Path::new("") {
                 // An artifact can be packed from any directory, and every repository has a root.
                 self.build.opaque(Opaque::Source, Vec::new());
             }
+            if artifact.is_some_and(|artifact| artifact.may_create(&path)) {
+                return self.build.gap(Gap::OtherTool, owner.finding(Severity::Note, "sourceRef", UNKNOWN_ARTIFACT));
+            }
             let severity = if flux.has_repository_files(references) { Severity::Error } else { Severity::Warning };
-            let path = flux.paths(references).pop().filter(|path| *path != paths::within(flux.path()));
+            let path = flux.paths(references).pop().filter(|copied| *copied != path);
             let path = path.map_or(flux.path().to_owned(), |path| path.display().to_string());
             return self.build.source_paths.push(source.missing(&path, &owner, "path", severity));
         };
@@ -397,8 +404,20 @@ impl<'a> Declared<'a> {
         if flux.mirrors_repository(references) && context.names.is_guessed_root(&ignore.root) {
             self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::GuessedSource));
         }
+        let mut is_exact = flux.has_repository_files(references);
+        match artifact {
+            Some(artifact) if artifact.keeps_layout(&path, &ignore.root, &directory) => ignore.copied = artifact.rules,
+            Some(artifact) => {
+                self.build.findings.push(owner.finding(Severity::Note, "sourceRef", UNKNOWN_ARTIFACT));
+                self.build.opaque(Opaque::Field, artifact.rules.iter().map(|it| ignore.root.join(&it.base)).collect());
+                self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::UnknownField));
+                is_exact = false;
+            }
+            None => {}
+        }
         if !context.omits(&directory) {
-            let overlay = self.plan_kustomization(context, references, flux, directory, &ignore);
+            let mut overlay = self.plan_kustomization(context, flux, directory, &ignore);
+            overlay.faults.retain(|_| is_exact);
             self.sources.push(Source::Overlay(Box::new(overlay)));
         }
     }
@@ -406,7 +425,6 @@ impl<'a> Declared<'a> {
     fn plan_kustomization(
         &mut self,
         context: &Context<'_>,
-        references: &References,
         flux: Kustomization,
         directory: PathBuf,
         ignore: &flux::Ignore,
@@ -436,7 +454,8 @@ impl<'a> Declared<'a> {
         let label = format!("built for Kustomization {} in {}", flux.manifest.name(), flux.manifest.file());
         let undecodable = "failed to decode Kubernetes YAML: Flux reads every YAML file in its path; correct this one, \
                            or list it in .sourceignore if it is not a manifest";
-        let named = ignore.root.join(paths::within(flux.path()));
+        let is_generated = !ignore.copied.is_empty();
+        let named = if is_generated { overlay.directory.clone() } else { ignore.root.join(paths::within(flux.path())) };
         let mut needed = std::iter::once(&named).chain(&overlay.plan.bases).chain(&overlay.plan.files);
         let omitted = needed.find_map(|path| {
             let noun = if path.is_dir() { "directory" } else { "file" };
@@ -455,7 +474,7 @@ impl<'a> Declared<'a> {
                 format!("Flux builds without --enable-helm, so helmCharts fails; use a HelmRelease ({label})"),
             )
         });
-        let faults = faults.map(fault).chain(inflation).filter(|_| flux.mirrors_repository(references)).collect();
+        let faults = faults.map(fault).chain(inflation).collect();
         overlay.plan.layers.label = Some(flux.manifest.unknowns.restore(&label));
         Overlay { place, flux: Some(flux), faults, ..overlay }
     }

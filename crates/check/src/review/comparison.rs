@@ -8,8 +8,9 @@ use super::{
 };
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
+use crate::inventory::phase::Phase;
 use crate::inventory::servers::defined_type;
-use crate::inventory::{Deployer, Entry, Extent, Site, Tool, Update};
+use crate::inventory::{Deployer, Entry, Extent, Operation, Site, Tool, Update};
 use crate::platform;
 use crate::settings::Settings;
 use object::Value;
@@ -61,11 +62,16 @@ impl<'a> Comparison<'a, '_> {
 
         for (position, entry) in review.new.entries.iter().enumerate() {
             let site = &entry.deployer.site;
+            let operation = self.successors.operation(entry.deployer);
             let Some(before) = review.previous(position) else {
                 let is_applied = !review.pairing.is_dropped(entry.deployer)
                     && !entry.deployer.skips_crd(entry.manifest, self.successors.has_predecessor(entry.deployer));
                 if is_applied && !repaired.contains(&key(entry.deployer)) {
                     self.record(entry, site, Action::Add, Vec::new(), None);
+                    // A Namespace that had objects exists, even if no file declared it.
+                    if entry.deployer.deletes_hook(&entry.manifest.value, operation) {
+                        self.add_container(entry, site);
+                    }
                 }
                 continue;
             };
@@ -85,8 +91,7 @@ impl<'a> Comparison<'a, '_> {
             // A rollout comes sooner or later, so a worse hazard counts even if this change triggers none.
             let is_due = review.pairing.is_synced(entry.deployer)
                 || review.settings.reviews && entry.added_hazard(Some(before)).is_some();
-            let is_sent = is_due
-                && !entry.is_left_as_installed(before)
+            let is_sent = (operation == Operation::Install || is_due && !entry.is_left_as_installed(before))
                 && entry.deployer.request(entry.manifest).update != Update::Skip;
             let handover;
             let recreation = match fate {
@@ -114,7 +119,7 @@ impl<'a> Comparison<'a, '_> {
                     );
                     Some(handover.as_str())
                 }
-                _ if is_sent => entry.deployer.recreation(old, new),
+                _ if is_sent => entry.deployer.recreation(old, new, operation),
                 _ => None,
             };
             let manifests = [before.manifest, entry.manifest];
@@ -129,14 +134,14 @@ impl<'a> Comparison<'a, '_> {
             }
             let scaling = loss::of_scaling(old, if is_sent { new } else { old }, || review.autoscalers(new, site));
             let may_fail = is_sent && review.settings.reviews && entry.deployer.tracks(entry.manifest);
-            let is_installed = self.successors.has_predecessor(entry.deployer);
-            let on_failure = may_fail.then(|| entry.deployer.deletion_on_failure(new, before, is_installed)).flatten();
+            let on_failure = may_fail.then(|| entry.deployer.deletion_on_failure(new, before, operation)).flatten();
             let without_api = entry
                 .manifest
                 .needs_other_api(before.manifest)
                 .then_some("it is deleted unless the cluster has the API for which its chart now tests");
             let side_effect = scaling.or_else(|| review.loss_of_deletion(before, on_failure.or(without_api)?));
-            let side_effect = side_effect.or_else(|| loss::of_regeneration(before, entry).filter(|_| is_sent));
+            let side_effect =
+                side_effect.or_else(|| loss::of_regeneration(before, entry, operation).filter(|_| is_sent));
             if let Some(cause) = recreation {
                 self.record(
                     entry,
@@ -258,9 +263,27 @@ impl<'a> Comparison<'a, '_> {
             old.helm_output() == Some(HelmOutput::Retained)
                 && self.review.new.entries.iter().any(|new| new.helm_output().is_some())
         };
+        // A release that moves and changes is rendered as an upgrade, which lacks the hooks of only an installation.
+        let runs_again = |new: &'a Deployer| {
+            old.manifest.phase == Some(Phase::Install)
+                && !old.deployer.is_uninstalled_by(new)
+                && self.successors.operation(new) == Operation::Install
+                && new.deletes_hook(&old.manifest.value, Operation::Install)
+        };
         match self.successors.fate(old.deployer, &old.manifest.value, is_retained) {
+            Fate::Orphaned if self.successors.of(old.deployer).is_some_and(runs_again) => {
+                Fate::Deleted(Trigger::Removal)
+            }
             Fate::Deleted(_) if !old.deployer.tracks(old.manifest) || is_left_by_helm() => Fate::Orphaned,
             fate => fate,
+        }
+    }
+
+    /// Records the deletion of an object if it is a Namespace or a CRD.
+    fn add_container(&mut self, entry: &Entry<'a>, site: &'a Site) {
+        let is_container = entry.manifest.kind() == "Namespace" || is_crd(&entry.manifest.value);
+        if self.review.settings.reviews && is_container && !entry.deployer.is_unused() {
+            self.containers.push((site, entry.manifest));
         }
     }
 
@@ -278,9 +301,8 @@ impl<'a> Comparison<'a, '_> {
         let is_accepted = is_accepted(settings, manifest, site);
         // Without a review, only a deployer is known to prune, but a removed CRD is always reported.
         let is_reported = settings.reviews || deployer.tool != Tool::User || is_crd(&manifest.value);
-        let is_container = manifest.kind() == "Namespace" || is_crd(&manifest.value);
-        if settings.reviews && is_container && action <= Action::Recreate && !deployer.is_unused() {
-            self.containers.push((site, manifest));
+        if action <= Action::Recreate {
+            self.add_container(entry, site);
         }
         let loses_data = matches!(loss, Some(Loss::Data(_)));
         // The edit of a leftover matters only if something outside the repository applies it and data is at risk.

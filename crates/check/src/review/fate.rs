@@ -3,9 +3,10 @@
 use super::edits::Edits;
 use super::{Action, Change, Review, key, uncompared};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Extent, Interim, Removal, Removed, Site, Tool, excludes_some};
+use crate::inventory::{Deployer, Extent, Interim, Operation, Removal, Removed, Site, Tool, excludes_some};
 use object::Value;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 /// The action that the previous deployer of an object takes on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +43,8 @@ pub(super) struct Successors<'a> {
     pairing: &'a Pairing<'a>,
     removed: &'a [Removed],
     by_name: HashMap<(&'a Site, &'a str), Vec<&'a Deployer>>,
+    /// The previous deployers of each Helm release, by its site and its record.
+    releases: HashMap<(&'a Site, String), Vec<&'a Deployer>>,
     /// The groups of the previous deployers.
     predecessors: HashSet<Group<'a>>,
     /// The addresses of the deployers of both revisions whose unknown objects the change affects.
@@ -79,11 +82,16 @@ impl<'a> Successors<'a> {
         for (deployer, site) in current.iter().copied() {
             by_name.entry((site, deployer.lasting_name())).or_default().push(deployer);
         }
+        let mut releases: HashMap<_, Vec<_>> = HashMap::new();
+        for (deployer, site) in previous.iter().copied().filter(|(deployer, _)| deployer.tool == Tool::Helm) {
+            releases.entry((site, deployer.record_name())).or_default().push(deployer);
+        }
         let deleting = old.deployers.iter().chain(new.deployers).filter(|deployer| deployer.may_delete());
         Successors {
             pairing,
             removed,
             by_name,
+            releases,
             predecessors: groups[0].keys().copied().collect(),
             affected,
             deleted: HashSet::new(),
@@ -142,13 +150,15 @@ impl<'a> Successors<'a> {
         // An unknown part that is the same in both revisions cannot have gained the object.
         let may_hide = |new: &Deployer| new.extent == Extent::Failed && self.is_affected(new);
         match (self.fate_of_deployer(old), self.of(old)) {
-            // A suspension only delays a reinstallation.
             (deleted @ Fate::Deleted(Trigger::Reinstallation), _)
-                if old.tool == Tool::Helm && old.deletes(object, Removal::Prune) =>
+                if self.may_ever_delete(old, object, Removal::Reinstallation) =>
             {
                 deleted
             }
             (deleted @ Fate::Deleted(_), _) if old.deletes(object, Removal::Cascade) => deleted,
+            (Fate::Deleted(_), _) if self.may_ever_delete(old, object, Removal::Cascade) => {
+                Fate::Deleted(Trigger::RemovedDeployer)
+            }
             // Generated Applications are not entries, so the interim revision does not show their deletion.
             (_, Some(new)) if is_retained && new.tool == Tool::ArgoSet && new.interim.lacks(object) && old.prunes() => {
                 Fate::Deleted(Trigger::Interim)
@@ -161,11 +171,39 @@ impl<'a> Successors<'a> {
                 Fate::Deleted(Trigger::Removal)
             }
             (Fate::Kept, None) if old.tool == Tool::User => Fate::Deleted(Trigger::Removal),
-            (_, None) if self.interim_of_removed(old).lacks(object) && old.deletes(object, Removal::Prune) => {
+            (_, None)
+                if self.interim_of_removed(old).lacks(object) && self.may_ever_delete(old, object, Removal::Prune) =>
+            {
                 Fate::Deleted(Trigger::RemovedDeployer)
             }
             _ => Fate::Orphaned,
         }
+    }
+
+    /// Returns whether a previous deployer deletes an object, also if it or its parent applies the new files first. A
+    /// protection must hold in each version of the object and of the deployer.
+    fn may_ever_delete(&self, old: &'a Deployer, object: &Value, removal: Removal) -> bool {
+        let interims = |deployer: &'a Deployer| {
+            std::iter::once(self.interim_of_removed(deployer)).chain(self.of(deployer).map(|new| &new.interim))
+        };
+        let deletes = |deployer: &Deployer| {
+            let copies = interims(old).flat_map(|interim| interim.copies(object));
+            copies.chain([object]).any(|version| deployer.deletes(version, removal))
+        };
+        let of_parent = old.parent.as_deref().into_iter().flat_map(interims);
+        let mut edited = of_parent.flat_map(|interim| interim.copies(&old.object)).filter(|it| **it != *old.object);
+        deletes(old) || edited.any(|version| deletes(&Deployer { object: Arc::new(version.clone()), ..old.clone() }))
+    }
+
+    /// Returns the operation that the change causes for a current deployer. Flux installs a release unless a previous
+    /// deployer leaves it in the cluster.
+    pub fn operation(&self, new: &'a Deployer) -> Operation {
+        if new.tool != Tool::Helm {
+            return Operation::Upgrade;
+        }
+        let mut previous = self.releases.get(&(&new.site, new.record_name())).into_iter().flatten();
+        let remains = previous.any(|old| !matches!(self.fate(old, &Value::Null, true), Fate::Deleted(_)));
+        if remains { Operation::Upgrade } else { Operation::Install }
     }
 
     /// Returns the fate of the deploying object itself. If it moves to another parent, the previous one may prune it.

@@ -3,7 +3,7 @@
 use super::harmless::{self, STORAGE_KEYS};
 use super::{Renderings, Review, volumes};
 use crate::input::{is_namespaced, qualified_name, type_of};
-use crate::inventory::{Entry, Retained};
+use crate::inventory::{Entry, Operation, Retained};
 use crate::platform;
 use crate::repository::fields::{entries, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
@@ -107,13 +107,16 @@ pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, sett
 }
 
 /// Returns the loss from rendering a Secret again, whether or not its two versions differ here.
-pub(super) fn of_regeneration(before: &Entry, after: &Entry) -> Option<Loss> {
+pub(super) fn of_regeneration(before: &Entry, after: &Entry, operation: Operation) -> Option<Loss> {
     let is_replaced = after.manifest.is_regenerated
         && after.has_password()
-        && before.deployer.is_upgraded_to(after.deployer)
+        && !after.deployer.runs_as_hook(&after.manifest.value)
+        && (operation == Operation::Install || before.deployer.is_upgraded_to(after.deployer))
         && !Retained::of(after.deployer, &after.manifest.value).keeps_data();
-    let sentence = "its chart generates new values in each upgrade, which replace the present ones";
-    is_replaced.then(|| Loss::Data(sentence.to_owned()))
+    let rollout = if operation == Operation::Install { "installation" } else { "upgrade" };
+    is_replaced.then(|| {
+        Loss::Data(format!("its chart generates new values in each {rollout}, which replace the present ones"))
+    })
 }
 
 /// Returns the loss from the other edits of an object.

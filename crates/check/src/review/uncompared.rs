@@ -9,7 +9,7 @@ use super::{Review, harmless, key, loss, volumes};
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, type_of};
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Site, Tool, Update, identity};
+use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Operation, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
 use crate::repository::fields::{list, spec_of};
@@ -217,7 +217,7 @@ fn is_risky_update(review: &Review, successors: &Successors, old: &Deployer, bui
     changed_fields(before, &built.value).iter().any(is_risky)
         || loss::of_spec(before, &built.value).is_some()
         || volumes::are_moved(before, &built.value)
-        || loss::is_data(before) && old.recreation(before, &built.value).is_some()
+        || loss::is_data(before) && old.recreation(before, &built.value, Operation::Upgrade).is_some()
 }
 
 /// Returns the objects of a revision with their deployers, including the generated Applications.

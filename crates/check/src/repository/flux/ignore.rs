@@ -1,8 +1,9 @@
 //! The files that Flux leaves out of a source: `.sourceignore`, `spec.ignore`, `spec.sparseCheckout`, its built-in list,
-//! symbolic links and submodules.
+//! symbolic links, submodules and the copy rules of an ArtifactGenerator.
 //!
 //! Unlike in Git, a later rule can include a file whose directory is excluded.
 
+use super::artifact::CopyRule;
 use crate::repository::fields::{is_true, list, text};
 use crate::repository::{paths, wildcard, work_tree};
 use object::Value;
@@ -25,6 +26,8 @@ pub(in crate::repository) struct Ignore {
     pub rules: String,
     /// The directories of a sparse checkout. Empty for a whole one.
     pub checked_out: Vec<PathBuf>,
+    /// The rules that select the files of a generated artifact. Empty for any other source.
+    pub copied: Vec<CopyRule>,
     /// Whether Flux packs the files itself. The publisher of another kind of source may have resolved its links.
     is_git: bool,
     /// The submodules that Flux does not clone.
@@ -43,6 +46,8 @@ pub(in crate::repository) enum Omission {
     Link,
     #[error("Flux leaves submodules out of a source without spec.recurseSubmodules")]
     Submodule,
+    #[error("the ArtifactGenerator does not copy it to the artifact")]
+    Artifact,
 }
 
 /// Whether each root has a `.sourceignore` with a rule. Finding out walks the repository, so all sources share the answer.
@@ -59,7 +64,8 @@ impl Ignore {
         let may_have_submodules =
             spec.is_null() || is_true(spec, &["recurseSubmodules"]) || spec.get("include").is_some();
         let submodules = if is_git && !may_have_submodules { work_tree::submodules(&root) } else { Vec::new() };
-        Ignore { root, rules: text(spec, &["ignore"]).to_owned(), checked_out, is_git, submodules, has_rule_file }
+        let rules = text(spec, &["ignore"]).to_owned();
+        Ignore { root, rules, checked_out, copied: Vec::new(), is_git, submodules, has_rule_file }
     }
 
     /// Returns whether a file is left out.
@@ -71,7 +77,10 @@ impl Ignore {
     pub fn omission(&self, path: &Path) -> Option<Omission> {
         let overlaps = |directory: &PathBuf| path.starts_with(directory) || directory.starts_with(path);
         let mut steps = path.ancestors().take_while(|step| step.starts_with(&self.root));
-        if !self.checked_out.is_empty() && !self.checked_out.iter().any(overlaps) {
+        let is_copied = |file: &Path| self.copied.iter().any(|rule| rule.selects(file));
+        if !self.copied.is_empty() && !path.is_dir() && !path.strip_prefix(&self.root).is_ok_and(is_copied) {
+            Some(Omission::Artifact)
+        } else if !self.checked_out.is_empty() && !self.checked_out.iter().any(overlaps) {
             Some(Omission::Sparse)
         } else if self.is_git && steps.any(Path::is_symlink) {
             Some(Omission::Link)

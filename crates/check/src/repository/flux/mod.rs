@@ -1,6 +1,7 @@
 //! Flux's Kustomization objects: the directory that each one builds, and its modifications.
 
 mod apply;
+mod artifact;
 mod dependencies;
 mod ignore;
 mod installation;
@@ -9,6 +10,7 @@ mod release;
 mod scan;
 
 pub(super) use apply::{Unset, finish, missing_sources, report_variables};
+pub(super) use artifact::Artifact;
 pub(super) use dependencies::check_references;
 pub(super) use ignore::{Ignore, RuleFiles};
 pub(super) use installation::Installation;
@@ -118,8 +120,9 @@ impl Kustomization {
 
     /// Returns the spec of its source, or null.
     fn source_spec<'r>(&self, references: &'r References) -> &'r Value {
-        let source =
-            references.closest(reference(self.source_ref(), self.manifest.value.namespace()), &self.manifest).pop();
+        let source = references
+            .closest(reference(self.origin(references), self.manifest.value.namespace()), &self.manifest)
+            .pop();
         source.and_then(|source| source.value.get("spec")).unwrap_or(&Value::Null)
     }
 
@@ -129,10 +132,7 @@ impl Kustomization {
 
     /// Returns the reference to its source, or to the only source of its generated artifact.
     fn origin<'r>(&'r self, references: &'r References) -> &'r Value {
-        let is_generated = text(self.source_ref(), &["kind"]) == "ExternalArtifact";
-        let origins = references.artifact_origins(text(self.source_ref(), &["name"]));
-        let only = origins.first().filter(|first| is_generated && origins.iter().all(|other| other == *first));
-        only.copied().unwrap_or(self.source_ref())
+        Artifact::of(&self.manifest, references).and_then(|artifact| artifact.origin).unwrap_or(self.source_ref())
     }
 
     /// Returns whether all files of its source come from one Git repository.
@@ -144,9 +144,10 @@ impl Kustomization {
     /// Returns the paths in the repository that `spec.path` can stand for.
     pub fn paths(&self, references: &References) -> Vec<PathBuf> {
         let path = paths::within(self.path());
-        match text(self.source_ref(), &["kind"]) {
-            "ExternalArtifact" => references.artifact_sources(text(self.source_ref(), &["name"]), &path),
-            _ => vec![path],
+        match Artifact::of(&self.manifest, references) {
+            Some(artifact) => artifact.sources(&path),
+            None if text(self.source_ref(), &["kind"]) == "ExternalArtifact" => Vec::new(),
+            None => vec![path],
         }
     }
 

@@ -1,6 +1,6 @@
 //! Lists the resources that Flux builds in a directory without a kustomization.
 
-use super::Ignore;
+use super::ignore::{Ignore, Omission};
 use crate::input::files::File;
 use crate::input::{file, foreign, type_of};
 use crate::repository::plan::kustomization_file;
@@ -42,6 +42,8 @@ impl Scan {
                     self.ignored.truncate(count);
                 }
                 true => self.visit(context, &path, ignore),
+                // Another deployer may apply it.
+                false if matches!(ignore.omission(&path), Some(Omission::Artifact)) => {}
                 false if ignore.excludes(&path) => self.ignored.push(path),
                 false => self.classify(File { path, is_named: false, is_optional: true, is_fragment: false }),
             }

@@ -5,7 +5,7 @@ use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Fragment, Place, Source};
 use crate::input::{HelmOutput, Manifest, file, is_crd};
-use crate::inventory::has_keep_policy;
+use crate::inventory::{KEEP_IN_UPGRADES, RESOURCE_POLICY, has_keep_policy};
 use crate::repository::{Build, Context, duplicates, paths};
 use crate::{Finding, field};
 use object::internal::version::Version;
@@ -120,14 +120,32 @@ fn source_comment(manifest: &Manifest) -> Option<&str> {
 
 /// Marks an object of a piped or named file if it appears to be Helm's output.
 pub(in crate::repository) fn mark_output(manifest: &mut Manifest) {
-    // Helm does not look for hooks among the items of a list.
-    let is_hook = manifest.place.is_document() && manifest.value.annotation("helm.sh/hook").is_some();
+    let is_hook = manifest.list.as_deref().unwrap_or(&manifest.value).annotation("helm.sh/hook").is_some();
     manifest.helm_output = match source_comment(manifest) {
         Some(_) if is_hook || has_keep_policy(&manifest.value) => Some(HelmOutput::Retained),
         Some(_) => Some(HelmOutput::Pruned),
         // The hooks of a dry run have no comment, but neither have those that another tool deploys and prunes.
         None => is_hook.then_some(HelmOutput::Pruned),
     };
+    if manifest.helm_output.is_some() {
+        inherit_from_list(manifest);
+    }
+}
+
+/// Gives an item of a list the annotations that Helm acts on, which are those of the document. A post-renderer can
+/// dissolve the list, so `keep` on the list alone is no protection.
+pub(super) fn inherit_from_list(Manifest { value, list, .. }: &mut Manifest) {
+    let Some(list) = list.as_deref().filter(|_| value.metadata().is_some()) else { return };
+    for key in ["helm.sh/hook", "helm.sh/hook-delete-policy", "helm.sh/hook-weight"] {
+        let path = ["metadata", "annotations", key];
+        match list.at(&path) {
+            Some(inherited) => value.set_at(&path, inherited.clone()),
+            None => drop(value.remove_at(&path)),
+        }
+    }
+    if has_keep_policy(value) && !has_keep_policy(list) {
+        value.set_at(&["metadata", "annotations", RESOURCE_POLICY], KEEP_IN_UPGRADES.into());
+    }
 }
 
 fn template_place(path: &Path, name: String) -> Place {

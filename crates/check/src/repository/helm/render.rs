@@ -10,7 +10,7 @@ use crate::inventory::phase::Phase;
 use crate::inventory::{Opaque, Packaging, Tool, has_keep_policy};
 use crate::repository::fields::{add_metadata, entries, list};
 use crate::repository::process::RunError;
-use crate::repository::{Build, Context, cache, kustomize, paths, targets};
+use crate::repository::{Build, Context, cache, kustomize, paths, targets, tool_of};
 use crate::review::loss::is_at_stake;
 use application::internal::helm::loses_last_line;
 use object::internal::version::{self, Version};
@@ -76,17 +76,24 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         let again = (is_random && build.manifests.iter().any(|manifest| manifest.kind() == "Secret"))
             .then(|| variant(Rendering::new(context, release, version, &flags), "again", Opaque::Upgrade, &mut build));
         let installed = again.flatten().map_or_else(|| build.manifests.clone(), |again| again.manifests);
+        let reads_cluster = build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup);
+        // Another installation finds the Secrets that the first one has left.
+        let reinstallation =
+            Rendering { installed: Some(&installed[..]), ..Rendering::new(context, release, version, &release.flags) };
+        let reinstalled = (is_random && reads_cluster).then(|| reinstallation.locate().ok()).flatten();
         for manifest in &mut build.manifests {
             manifest.has_generated_data = has_other_values(manifest, &installed);
-            // Without an upgrade, each sync is like an installation.
-            manifest.is_regenerated = manifest.has_generated_data && release.upgrade_flags.is_none();
+            let mut copies = reinstalled.iter().flat_map(|other| &other.manifests);
+            let is_replaced = |copy: &Manifest| {
+                copy.qualified_name() == manifest.qualified_name() && has_other_values(copy, &installed)
+            };
+            manifest.is_regenerated = manifest.has_generated_data && (!reads_cluster || copies.any(is_replaced));
         }
         let upgrade = |revision, installed| Rendering {
             revision: reads_revision.then_some(revision),
             installed,
             ..Rendering::new(context, release, version, release.upgrade_flags.as_ref().unwrap_or(&release.flags))
         };
-        let reads_cluster = build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup);
         let simulated = reads_cluster.then(|| upgrade(2, Some(&installed[..])).locate().ok()).flatten();
         let live = simulated.is_some().then_some(&installed[..]);
         let is_exact = !reads_cluster || live.is_some();
@@ -461,6 +468,10 @@ impl<'a> Rendering<'a> {
 
     fn post_render(&mut self, mut manifests: Vec<Manifest>) -> Option<Vec<Manifest>> {
         let Rendering { context, release, .. } = *self;
+        let is_installed_by_helm = release.owner.as_ref().is_none_or(|it| tool_of(&it.manifest) == Some(Tool::Helm));
+        if context.sources.reviews && is_installed_by_helm {
+            manifests.iter_mut().for_each(locate::inherit_from_list);
+        }
         for kustomization in &release.post_renderers {
             let Some(program) = kustomize::program() else {
                 self.gap(Gap::NotBuilt, "the post-renderer needs kustomize or kubectl on PATH");

@@ -126,3 +126,37 @@ fn flux_does_not_prune_after_a_rejection() {
         expect(&review(&files, &[("flux.yaml", &new), ("apps/a.yaml", edited)]), RACE, false);
     }
 }
+
+#[test]
+fn a_protection_must_outlast_a_removed_deployer() {
+    let child = with_finalizer(APPLICATION);
+    let other = APPLICATION.replace("name: shop", "name: other").replace("path: apps", "path: other");
+    let protected = annotated(CLAIM, "argocd.argoproj.io/sync-options: Delete=false");
+    let files = [
+        ("root.yaml", &*parent()),
+        ("children/shop.yaml", &child),
+        ("children/other.yaml", &other),
+        ("other/a.yaml", CONFIG_MAP),
+        ("apps/a.yaml", &protected),
+    ];
+    for (claim, is_lost) in [(CLAIM, true), (&protected, false)] {
+        expect(&review(&files, &[("children/shop.yaml", ""), ("apps/a.yaml", claim)]), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_removed_parent_can_enable_the_pruning_of_its_child() {
+    let flux = |name: &str| FLUX.replace("apps", name);
+    let child = FLUX.replace("prune: true", "prune: false");
+    let files = [
+        ("root.yaml", &*flux("top")),
+        ("top/parent.yaml", &flux("middle")),
+        ("top/a.yaml", CONFIG_MAP),
+        ("middle/child.yaml", &child),
+        ("apps/a.yaml", CLAIM),
+    ];
+    for (child, is_lost) in [(FLUX, true), (&child, false)] {
+        expect(&review(&files, &[("top/parent.yaml", ""), ("middle/child.yaml", child)]), "data loss", is_lost);
+    }
+}

@@ -1,6 +1,7 @@
 //! Reviews of a change between two copies of a repository.
 
 mod alternatives;
+mod artifacts;
 mod builds;
 mod clusters;
 mod coverage;
@@ -17,6 +18,7 @@ mod marks;
 mod masking;
 mod merges;
 mod obstacles;
+mod operations;
 mod operator;
 mod outside;
 mod ownership;

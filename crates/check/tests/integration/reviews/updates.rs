@@ -300,3 +300,11 @@ fn encrypted_values_need_a_deployer_that_decrypts_them() {
         }
     }
 }
+
+#[test]
+fn a_forbidden_update_names_only_immutable_fields() {
+    let old = STATEFUL_SET.replace("${V}", "1");
+    let new = old.replace("1Gi", "2Gi").replace("whenScaled: Delete", "whenScaled: Retain");
+    let report = review(&[("a.yaml", &old)], &[("a.yaml", &new)]);
+    expect(&report, "the change is to spec.volumeClaimTemplates[0].spec.resources.requests.storage\"", true);
+}

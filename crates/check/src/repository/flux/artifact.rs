@@ -1,0 +1,119 @@
+//! The copy rules of an ArtifactGenerator, which assemble an artifact from the files of other sources.
+
+use crate::input::Manifest;
+use crate::repository::fields::{list, text};
+use crate::repository::references::{References, reference};
+use crate::repository::{paths, wildcard};
+use crate::unknown::contains_placeholder;
+use object::Value;
+use std::path::{Path, PathBuf};
+
+/// A generated artifact.
+pub(in crate::repository) struct Artifact<'r> {
+    /// The reference to the source of all rules, if they share one.
+    pub origin: Option<&'r Value>,
+    pub rules: Vec<CopyRule>,
+    /// Whether the rules show where each file comes from.
+    is_known: bool,
+}
+
+/// An entry of `copy`. It puts the selected files below `from` at the same paths below `to`.
+pub(in crate::repository) struct CopyRule {
+    from: PathBuf,
+    to: PathBuf,
+    /// The steps of the path or the pattern. Each matches one name, even `**`, and a directory is copied as a whole.
+    steps: Vec<String>,
+    /// The steps before the first wildcard.
+    pub base: PathBuf,
+    exclude: Vec<String>,
+}
+
+impl<'r> Artifact<'r> {
+    /// Returns the source of a Kustomization, if a generator among the files assembles it.
+    pub fn of(user: &Manifest, references: &'r References) -> Option<Self> {
+        let source_ref = user.value.at(&["spec", "sourceRef"])?;
+        let ["ExternalArtifact", namespace, name] = reference(source_ref, user.value.namespace()) else { return None };
+        let generators = references.closest(["ArtifactGenerator", namespace, name], user);
+        let spec = generators.last()?.value.get("spec")?;
+        let artifact = list(spec, &["artifacts"]).iter().find(|artifact| text(artifact, &["name"]) == name)?;
+        let rules = list(artifact, &["copy"]);
+        let is_origin = |source: &&Value| {
+            let prefix = format!("@{}/", text(source, &["alias"]));
+            rules.iter().all(|rule| text(rule, &["from"]).starts_with(&prefix))
+        };
+        let origin = list(spec, &["sources"]).iter().find(is_origin);
+        let is_known = origin.is_some()
+            && generators.iter().all(|other| other.value.get("spec") == Some(spec))
+            && spec.get("pathPattern").is_none()
+            && !rules.iter().any(contains_placeholder)
+            && rules.iter().all(|rule| ["", "Overwrite", "Merge"].contains(&text(rule, &["strategy"])));
+        Some(Artifact { origin, rules: rules.iter().map(CopyRule::new).collect(), is_known })
+    }
+
+    /// Translates a path in the artifact into the paths of the source that it may stand for.
+    pub fn sources(&self, path: &Path) -> Vec<PathBuf> {
+        let source = |rule: &CopyRule| match (path.strip_prefix(&rule.to), rule.to.strip_prefix(path)) {
+            (Ok(below), _) => Some(rule.from.join(below)),
+            (_, Ok(above)) if rule.from.ends_with(above) => {
+                rule.from.ancestors().nth(above.iter().count()).map(Into::into)
+            }
+            _ => None,
+        };
+        self.rules.iter().filter_map(source).collect()
+    }
+
+    /// Returns whether it may have a path although none of the [sources](Self::sources) of that path exists.
+    pub fn may_create(&self, path: &Path) -> bool {
+        !self.is_known || self.rules.iter().any(|rule| rule.to != path && rule.to.starts_with(path))
+    }
+
+    /// Returns whether all files have the same position relative to `path` as they have to `directory` in the source at
+    /// `root`. The artifact then differs from the source only in the files that it lacks.
+    pub fn keeps_layout(&self, path: &Path, root: &Path, directory: &Path) -> bool {
+        let is_in_place = |rule: &CopyRule| {
+            paths::clean(&directory.join(paths::relative(path, &rule.to))) == root.join(&rule.from)
+                && root.join(&rule.base).exists()
+        };
+        self.is_known && self.rules.iter().all(is_in_place)
+    }
+}
+
+impl CopyRule {
+    fn new(rule: &Value) -> Self {
+        // Both start with an alias, such as `@artifact/`.
+        let [source, target] = ["from", "to"].map(|key| text(rule, &[key]).split_once('/').map_or("", |(_, it)| it));
+        let steps = Vec::from_iter(paths::within(source).iter().map(|step| step.to_string_lossy().into_owned()));
+        let base = PathBuf::from_iter(steps.iter().take_while(|step| !paths::is_pattern(step)));
+        let mut to = paths::within(target);
+        let from = match source.strip_suffix("/**") {
+            Some(directory) if !paths::is_pattern(directory) => base.clone(),
+            // Any other pattern retains the whole path of a match.
+            _ if paths::is_pattern(source) => PathBuf::new(),
+            _ => {
+                let is_renamed_file = base.extension().is_some() && !text(rule, &["to"]).ends_with('/');
+                to.extend(base.file_name().filter(|_| !is_renamed_file));
+                base.clone()
+            }
+        };
+        // `**` also matches no directory at all.
+        let translate = |text| pattern::negating_with('!', text).replace("**/", "{**/,}").replace("/**", "{/**,}");
+        let exclude = list(rule, &["exclude"]).iter().filter_map(Value::as_str).map(translate).collect();
+        CopyRule { from, to, steps, base, exclude }
+    }
+
+    /// Returns whether it copies a file, whose path is relative to the root of the source.
+    pub fn selects(&self, file: &Path) -> bool {
+        let mut names = file.iter().map(|name| name.to_string_lossy());
+        let is_match = self.steps.iter().all(|step| names.next().is_some_and(|name| wildcard::matches(step, &name)));
+        let mut copied = file.ancestors().take_while(|path| *path == file || path.iter().count() >= self.steps.len());
+        is_match && !copied.any(|path| (path == file || path != self.base) && self.excludes(path))
+    }
+
+    fn excludes(&self, path: &Path) -> bool {
+        self.exclude.iter().any(|pattern| {
+            let name = path.file_name().map(Path::new).filter(|_| !pattern.contains('/'));
+            let mut forms = [Some(path), path.strip_prefix(&self.base).ok(), name].into_iter().flatten();
+            forms.any(|form| wildcard::matches_with_separator(pattern, &form.to_string_lossy(), Some('/')))
+        })
+    }
+}

@@ -1,0 +1,63 @@
+//! Sources that an ArtifactGenerator assembles.
+
+use super::*;
+
+/// Returns a generator with some copy rules, and a Kustomization that applies a path of its artifact.
+fn deployers(path: &str, rules: &str) -> String {
+    format!(
+        "apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {{name: apps, namespace: shop}}
+spec: {{path: ./{path}, prune: true, targetNamespace: shop, sourceRef: {{kind: ExternalArtifact, name: apps}}}}
+---
+apiVersion: source.extensions.fluxcd.io/v1beta1
+kind: ArtifactGenerator
+metadata: {{name: all, namespace: shop}}
+spec:
+  sources: [{{alias: m, kind: GitRepository, name: flux-system}}]
+  artifacts: [{{name: apps, copy: [{rules}]}}]
+"
+    )
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_file_that_is_not_copied_is_pruned() {
+    for (from, exclude, file, is_lost) in [
+        ("apps/**", "'**/old/**'", "apps/old/b.yaml", true),
+        ("apps/**", "old", "apps/db/old/b.yaml", true),
+        ("apps/**", "'old/*'", "apps/db/old/b.yaml", false),
+        ("apps", "'b.*'", "apps/db/b.yaml", true),
+        ("apps/*.yaml", "", "apps/db/b.yaml", true),
+        ("apps/*.yaml", "", "apps/b.yaml", false),
+    ] {
+        let flux = deployers("", &format!("{{from: '@m/{from}', to: '@artifact/', exclude: [{exclude}]}}"));
+        let files = [("flux.yaml", &*flux), ("apps/a.yaml", CLAIM), ("apps/c.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("apps/a.yaml", ""), (file, CLAIM)]);
+        expect(&report, "data loss", is_lost);
+        expect(&report, "not compared: Kustomization", false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_build_needs_its_bases_in_the_artifact() {
+    let own = "{from: '@m/apps/prod/**', to: '@artifact/prod/'}";
+    for (other, is_error, is_unknown) in [
+        ("", true, false),
+        ("{from: '@m/apps/base', to: '@artifact/'}", false, false),
+        ("{from: '@m/apps/base/**', to: '@artifact/prod/base/'}", false, true),
+        ("{from: '@m/apps/*.tgz', to: '@artifact/', strategy: Extract}", false, true),
+    ] {
+        let files = [
+            ("flux.yaml", &*deployers("prod", &format!("{own}, {other}"))),
+            ("apps/prod/kustomization.yaml", "resources: [a.yaml]"),
+            ("apps/prod/a.yaml", CLAIM),
+            ("apps/base/kustomization.yaml", "resources: [a.yaml]"),
+            ("apps/base/a.yaml", CONFIG_MAP),
+        ];
+        let report = review(&files, &[("apps/prod/kustomization.yaml", "resources: [a.yaml, ../base]")]);
+        assert_eq!(severities(&report, "").contains(&"error".to_owned()), is_error, "{report}");
+        expect(&report, "field whose effect is unknown", is_unknown);
+    }
+}
