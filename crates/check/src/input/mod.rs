@@ -58,7 +58,7 @@ pub struct Manifest {
     pub(crate) is_chart_crd: bool,
     /// Whether the next revision of its Helm release has no object of its name.
     pub(crate) ends_with_revision: bool,
-    /// Whether it is a Secret whose chart generates other values in each rendering. It is set only for a review.
+    /// Whether it is a Secret or a ConfigMap whose chart generates other values in each rendering. It is set only for a review.
     pub(crate) has_generated_data: bool,
     /// Whether the installation, upgrade or sync that renders it is known to replace those values.
     pub(crate) is_regenerated: bool,

@@ -126,7 +126,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// Returns whether it is a Secret with generated values that outlast a rollout.
+    /// Returns whether it has generated values that outlast a rollout.
     pub fn has_password(&self) -> bool {
         let Entry { manifest, deployer, .. } = *self;
         manifest.has_generated_data

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 
 /// The named template that takes the place of `lookup`.
 const HELPER: &str = "stanchion.lookup";
-/// The functions that generate a password or a key, besides those whose names start with `rand`.
-const RANDOM: [&str; 3] = ["genPrivateKey", "shuffle", "uuidv4"];
+/// The functions that can generate a password or a key, besides those whose names start with `rand`.
+const RANDOM: [&str; 4] = ["genPrivateKey", "now", "shuffle", "uuidv4"];
 
 /// The parts of the cluster that the templates of a chart and of its dependencies read.
 #[derive(Default)]

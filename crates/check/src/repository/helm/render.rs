@@ -2,7 +2,9 @@
 
 use super::flow::ClusterFact;
 use super::stage::{self, Stager};
-use super::{Location, Release, Values, capabilities, contents, failure, locate, lookup, record, remote, revision};
+use super::{
+    Location, Release, Values, actions, capabilities, contents, failure, locate, lookup, record, remote, revision,
+};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files, qualified_name};
@@ -73,8 +75,9 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         let is_random = !build.random_inputs.is_empty();
         // This flag has no effect on the objects, but keeps the cache from returning the first rendering.
         let flags = [&release.flags[..], &["--description=again".to_owned()]].concat();
-        let again = (is_random && build.manifests.iter().any(|manifest| manifest.kind() == "Secret"))
-            .then(|| variant(Rendering::new(context, release, version, &flags), "again", Opaque::Upgrade, &mut build));
+        let later = Rendering { is_later: true, ..Rendering::new(context, release, version, &flags) };
+        let again = (is_random && build.manifests.iter().any(may_hold_password))
+            .then(|| variant(later, "again", Opaque::Upgrade, &mut build));
         let installed = again.flatten().map_or_else(|| build.manifests.clone(), |again| again.manifests);
         let reads_cluster = build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup);
         // Another installation finds the Secrets that the first one has left.
@@ -116,7 +119,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             compare_versions(context, release, version, &mut build);
         }
         if reads_revision {
-            add_next_revision(upgrade(3, live), &mut build);
+            add_next_revision(Rendering { is_later: context.sources.reviews, ..upgrade(3, live) }, &mut build);
         }
         if !unknown_apis.is_empty() {
             let apis = unknown_apis.iter().map(|entry| format!("--api-versions={entry}"));
@@ -171,9 +174,14 @@ fn compare_versions(context: &Context<'_>, release: &Release, assumed: Version, 
     }
 }
 
-/// Returns whether a Secret lacks a value that it has in another rendering. A certificate can be issued again.
+/// Returns whether an object is a ConfigMap, or a Secret other than a certificate, which can be issued again.
+fn may_hold_password(manifest: &Manifest) -> bool {
+    ["ConfigMap", "Secret"].contains(&manifest.kind()) && manifest.value.str_at(&["type"]) != Some("kubernetes.io/tls")
+}
+
+/// Returns whether such an object lacks a value that it has in another rendering.
 fn has_other_values(secret: &Manifest, others: &[Manifest]) -> bool {
-    if secret.kind() != "Secret" || secret.value.str_at(&["type"]) == Some("kubernetes.io/tls") {
+    if !may_hold_password(secret) {
         return false;
     }
     let Some(other) = others.iter().find(|other| other.qualified_name() == secret.qualified_name()) else {
@@ -191,6 +199,10 @@ fn add_next_revision(rendering: Rendering<'_>, build: &mut Build) {
     for current in build.manifests.iter_mut().filter(|manifest| manifest.phase != Some(Phase::Install)) {
         current.ends_with_revision = !names.contains(&qualified_name(&current.value));
         next.manifests.retain(|later| later.value != current.value);
+        for later in next.manifests.iter_mut().filter(|later| later.qualified_name() == current.qualified_name()) {
+            later.has_generated_data = current.has_generated_data;
+            later.is_regenerated = current.is_regenerated;
+        }
     }
     if reviews {
         let later = next.manifests.into_iter();
@@ -232,6 +244,8 @@ struct Rendering<'a> {
     installed: Option<&'a [Manifest]>,
     /// The value of `.Release.Revision`, unless it is 1.
     revision: Option<u32>,
+    /// Whether `now` returns a later time.
+    is_later: bool,
     /// The dependencies that were left out.
     missing: Vec<String>,
     /// The reasons why the deployer cannot build the dependencies.
@@ -256,6 +270,7 @@ impl<'a> Rendering<'a> {
             reads_version: false,
             installed: None,
             revision: None,
+            is_later: false,
             missing: Vec::new(),
             faults: Vec::new(),
             unknown_apis: Vec::new(),
@@ -335,8 +350,11 @@ impl<'a> Rendering<'a> {
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         let mut staged = self.stage(chart, root)?;
-        if self.revision.is_some() || self.installed.is_some() {
+        if self.revision.is_some() || self.installed.is_some() || self.is_later {
             staged = contents::copy(&staged, |files| {
+                if self.is_later {
+                    revision::advance_clock(files);
+                }
                 files.extend(self.revision.map(revision::template));
                 self.installed.inspect(|installed| lookup::simulate(files, installed, &release.name, namespace));
             })?;
@@ -359,7 +377,9 @@ impl<'a> Rendering<'a> {
         self.reads_version = reads.reads_version;
         if self.inspects_record && (context.sources.reviews || !context.previous.is_empty()) {
             let defaults = release.file_of_chart(context, "values.yaml").unwrap_or_default();
-            self.reads_revision = revision::is_read(release, &defaults, &templates);
+            let calls_now = |(_, text): &(String, String)| actions::calls(text, |function| function == "now");
+            self.reads_revision = revision::is_read(release, &defaults, &templates)
+                || context.sources.reviews && templates.iter().any(calls_now);
         }
         if release.packaging.is_some() && self.inspects_chart {
             self.build.chart_inputs.insert(self.digest(&staged, &layers));

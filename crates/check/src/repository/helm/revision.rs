@@ -1,9 +1,10 @@
-//! Renders a chart with another `.Release.Revision` than 1, for which `helm template` has no flag.
+//! Renders a chart with another `.Release.Revision` than 1, or at a later time. `helm template` has no flag for either.
 //!
 //! All templates of a release share the map `.Release`, and Helm runs the one with the deepest path first. So an added
 //! template can set the revision for the others.
 
-use super::contents::File;
+use super::actions::replace_calls;
+use super::contents::{File, is_template};
 use super::{Release, Values};
 
 /// No template of a dependency is this deep.
@@ -18,7 +19,15 @@ pub(super) fn is_read(release: &Release, defaults: &[u8], templates: &[(String, 
         || values.any(|layer| mentions(&object::json::to_string(&layer)))
 }
 
-/// Returns that template.
+/// Makes `now` return a time that differs from the present in each unit, from the year to the second.
+pub(super) fn advance_clock(files: &mut [File]) {
+    for (_, content) in files.iter_mut().filter(|(name, _)| is_template(name)) {
+        let Ok(text) = str::from_utf8(content) else { continue };
+        *content = replace_calls(text, "now", |rest| format!("(now | dateModify `9700h30m30s`){rest}")).into();
+    }
+}
+
+/// Returns the template that sets the revision.
 pub(super) fn template(revision: u32) -> File {
     let text = format!("{{{{- $_ := set .Release \"Revision\" {revision} -}}}}");
     (format!("templates/stanchion-revision/{}revision.yaml", "r/".repeat(DEPTH)), text.into())

@@ -89,3 +89,20 @@ fn helm_reads_the_annotations_of_a_list() {
         expect(&review_chart(&template, &[edit]), "data loss", is_lost);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn an_upgrade_replaces_generated_values_and_dated_names() {
+    let date = "{{ now | date `20060102` }}";
+    let settings = PASSWORD.replace("Secret", "ConfigMap").replace("stringData", "data");
+    for (template, is_lost) in [
+        (CLAIM.replace("name: data", &format!("name: 'data-{date}'")), true),
+        (annotated(CLAIM, &format!("rendered: '{date}'")), false),
+        (PASSWORD.replace("randAlpha 32", "dateInZone `2006` now `UTC`"), true),
+        (annotated(PASSWORD, "revision: '{{ .Release.Revision }}'"), true),
+        (settings, true),
+    ] {
+        expect(&review_chart(&template, &[(OWN, &format!("{RELEASE}  values: {{a: b}}"))]), "data loss", is_lost);
+        expect(&review_chart(&template, &[]), "data loss", false);
+    }
+}
