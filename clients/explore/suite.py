@@ -161,8 +161,8 @@ def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> 
 
 def test_pending_pods_excuse_only_the_errors_that_may_wait_for_them(work: Path) -> None:
     for bugs, code, message in [
-        ("always-fails", 2, '"Reconciler error" for "db" without any fault'),
-        ("always-fails unschedulable", 0, "which is assumed to wait for its Pods"),
+        ("always-fails", 2, '"Reconciler error" for "db" without any fault: no owner'),
+        ("always-fails unschedulable", 0, "is assumed to wait for its Pods"),
         ("forgets-account", 2, "needs ServiceAccount default/db"),
     ]:
         expect(" ".join(json.loads(inject(work, code, bugs, {"type": "restart"}, "-ojson", "--pending-pods"))["warnings"]), message)

@@ -1,7 +1,7 @@
 //! The result of an exploration.
 
 use crate::recording::Recording;
-use crate::rig::{Line, Rejection, Topic, last_lines, service_account};
+use crate::rig::{Line, ReconcilerError, Rejection, Topic, last_lines, service_account};
 use crate::run::Runner;
 use crate::state::{Id, Symptom};
 use crate::{Error, Replay};
@@ -18,6 +18,8 @@ use std::{fs, io};
 const MAX_REQUESTS: usize = 4;
 /// The number of lines of the operator's output that an error shows.
 const MAX_OUTPUT: usize = 20;
+/// The number of characters of the operator's own error that a message quotes.
+const MAX_ERROR: usize = 300;
 
 /// The findings, and the limits of the result.
 #[derive(Debug, Default, Serialize)]
@@ -257,10 +259,17 @@ pub(crate) fn obstacle(run: &Recording) -> Option<String> {
     list(&run.unresolved).map(|requests| format!("the server rejected {requests}")).or_else(|| missing_crds(run))
 }
 
+/// Returns the last error with which the reconciliation of the resource with a name has failed.
+pub(crate) fn last_error(run: &Recording, name: &str) -> Option<String> {
+    let lines = last_lines(&run.log(), usize::MAX);
+    let failure = lines.iter().rev().filter_map(|line| ReconcilerError::parse(line)).find(|it| it.name == name)?;
+    Some(format!("{:.MAX_ERROR$}", run.secrets.redact(failure.message?)))
+}
+
 /// Returns whether a reconciliation of controller-runtime has failed for lack of a CRD.
 pub(crate) fn fails_without_crd(run: &Recording) -> bool {
     let mut lines = last_lines(&run.log(), usize::MAX);
-    lines.retain(|line| line.contains("Reconciler error"));
+    lines.retain(|line| ReconcilerError::parse(line).is_some());
     unmatched_apis(&lines.join("\n")).is_some()
 }
 

@@ -17,6 +17,30 @@ pub(crate) struct LogWatch {
     failures: BTreeMap<String, usize>,
 }
 
+/// A line in which controller-runtime reports a failed reconciliation.
+pub(crate) struct ReconcilerError<'a> {
+    /// The name of the resource.
+    pub name: &'a str,
+    /// The error, with the escape sequences of the log.
+    pub message: Option<&'a str>,
+}
+
+impl<'a> ReconcilerError<'a> {
+    pub fn parse(line: &'a str) -> Option<Self> {
+        // JSON and zap's console format have the first key, and klog has the second.
+        let field = |keys: [&str; 2]| {
+            let (_, rest) = keys.iter().find_map(|key| line.split_once(key))?;
+            let (_, text) = rest.split_once('"')?;
+            let (end, _) = text.match_indices('"').find(|(end, _)| !text[..*end].ends_with('\\'))?;
+            Some(&text[..end])
+        };
+        line.contains("Reconciler error").then(|| ReconcilerError {
+            name: field(["\"name\":", " name="]).unwrap_or_default(),
+            message: field(["\"error\":", " err="]),
+        })
+    }
+}
+
 impl LogWatch {
     /// Reads the lines since the last call.
     pub fn advance(&mut self, log: &Path) {
@@ -31,10 +55,7 @@ impl LogWatch {
 
     fn read(&mut self, line: &str) {
         self.has_panicked |= line.contains("Observed a panic");
-        if line.contains("Reconciler error") {
-            // JSON and zap's console format have `"name":`, and klog has ` name=`.
-            let field = line.split_once("\"name\":").or_else(|| line.split_once(" name="));
-            let name = field.and_then(|(_, rest)| rest.split('"').nth(1)).unwrap_or_default();
+        if let Some(ReconcilerError { name, .. }) = ReconcilerError::parse(line) {
             *self.failures.entry(name.to_owned()).or_default() += 1;
         }
     }
@@ -53,6 +74,15 @@ impl LogWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_keeps_its_quotation_marks() {
+        for line in
+            [r#"Reconciler error {"level":"error", "error": "no \"a\""}"#, r#""Reconciler error" err="no \"a\"" b="c""#]
+        {
+            assert_eq!(ReconcilerError::parse(line).unwrap().message, Some(r#"no \"a\""#));
+        }
+    }
 
     #[test]
     fn only_repeated_failures_since_the_last_change_count() {

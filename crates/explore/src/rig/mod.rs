@@ -16,7 +16,7 @@ pub use cluster::Environment;
 pub(crate) use cluster::{Cluster, Template, service_account};
 pub(crate) use interceptor::Watches;
 pub(crate) use journal::{Activity, Line, Topic, Write};
-pub(crate) use log::LogWatch;
+pub(crate) use log::{LogWatch, ReconcilerError};
 pub(crate) use process::{Load, Process, has_lost_election, last_lines};
 pub(crate) use products::Products;
 pub(crate) use rejections::Rejection;

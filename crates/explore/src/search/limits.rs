@@ -7,7 +7,7 @@ use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
 use crate::recording::Recording;
 use crate::reference::{self, Reference};
-use crate::report::{self, PODS, fails_without_crd, missing_crds, obstacle, rejections, remedies};
+use crate::report::{self, PODS, fails_without_crd, last_error, missing_crds, obstacle, rejections, remedies};
 use crate::rig::{Activity, Rejection, Write};
 use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
@@ -149,10 +149,12 @@ impl Search<'_> {
                     }
                     is_unready = true;
                 }
-                Shortcoming::Failing { awaits_pods, .. } if is_declared && rules.strictness == Strictness::Strict => {
+                Shortcoming::Failing { name, awaits_pods } if is_declared && rules.strictness == Strictness::Strict => {
+                    let error = last_error(run, name).map(|error| format!(": {error}")).unwrap_or_default();
+                    let message = format!("{shortcoming} without any fault{error}");
                     match awaits_pods {
-                        true => self.warn(format!("{shortcoming}, which is assumed to wait for its Pods")),
-                        false => self.doubt(Some(Limit::NeverReady), format!("{shortcoming} without any fault")),
+                        true => self.warn(format!("{message}; the resource is assumed to wait for its Pods")),
+                        false => self.doubt(Some(Limit::NeverReady), message),
                     }
                 }
                 _ => {}
