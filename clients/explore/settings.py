@@ -144,7 +144,7 @@ def ask_pod(database: Json) -> None:
 def report_external_work(database: Json) -> None:
     """Writes only a finalizer and a status, as the operator of an external system does."""
     path = f"{DATABASES}/{database['metadata']['name']}"
-    status = {"conditions": [{"type": "Synced", "status": str("fails" not in BUGS)}]}
+    status = {"conditions": [{"type": "Synced", "status": str("fails" not in BUGS), "message": "the account is unknown"}]}
     if "finalizers" not in database["metadata"]:
         send("PUT", path, database | {"metadata": database["metadata"] | {"finalizers": ["example.com/external"]}})
     elif "silent" not in BUGS and database.get("status") != status:

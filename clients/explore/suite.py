@@ -157,6 +157,7 @@ def test_a_replay_file_keeps_pods_pending(work: Path) -> None:
 def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> None:
     report = json.loads(inject(work, 2, "external fails", {"type": "restart"}, "-ojson", "--pending-pods"))
     assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready"], report
+    expect(report["doubts"][0]["message"], "never became ready (the account is unknown)")
 
 
 def test_pending_pods_excuse_only_the_errors_that_may_wait_for_them(work: Path) -> None:

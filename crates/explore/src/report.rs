@@ -1,5 +1,6 @@
 //! The result of an exploration.
 
+use crate::evidence::problems;
 use crate::recording::Recording;
 use crate::rig::{Line, ReconcilerError, Rejection, Topic, last_lines, service_account};
 use crate::run::Runner;
@@ -263,7 +264,21 @@ pub(crate) fn obstacle(run: &Recording) -> Option<String> {
 pub(crate) fn last_error(run: &Recording, name: &str) -> Option<String> {
     let lines = last_lines(&run.log(), usize::MAX);
     let failure = lines.iter().rev().filter_map(|line| ReconcilerError::parse(line)).find(|it| it.name == name)?;
-    Some(format!("{:.MAX_ERROR$}", run.secrets.redact(failure.message?)))
+    Some(quoted(run, failure.message?))
+}
+
+/// Returns the last message of a condition in which a custom resource has reported a problem.
+pub(crate) fn last_complaint(run: &Recording, id: &Id) -> Option<String> {
+    run.checkpoints.iter().rev().find_map(|state| {
+        let resource = state.objects.iter().find(|object| object.id == *id)?;
+        let mut paths = problems(state).into_iter().filter(|(other, _)| *other == id);
+        paths.find_map(|(_, path)| Some(quoted(run, resource.messages.get(path)?)))
+    })
+}
+
+/// Returns the start of a message of the operator on one line, without the values of Secrets.
+fn quoted(run: &Recording, message: &str) -> String {
+    format!("{:.MAX_ERROR$}", run.secrets.redact(message).replace(char::is_control, " "))
 }
 
 /// Returns whether a reconciliation of controller-runtime has failed for lack of a CRD.

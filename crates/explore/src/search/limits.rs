@@ -7,7 +7,9 @@ use crate::evidence;
 use crate::perturbation::{Fault, Perturbation};
 use crate::recording::Recording;
 use crate::reference::{self, Reference};
-use crate::report::{self, PODS, fails_without_crd, last_error, missing_crds, obstacle, rejections, remedies};
+use crate::report::{
+    self, PODS, fails_without_crd, last_complaint, last_error, missing_crds, obstacle, rejections, remedies,
+};
 use crate::rig::{Activity, Rejection, Write};
 use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
@@ -140,8 +142,9 @@ impl Search<'_> {
         let mut is_unready = false;
         for shortcoming in shortcoming::of(run.course(), rules) {
             match shortcoming {
-                Shortcoming::Unready { awaits_pods: false, .. } => {
-                    let message = format!("{shortcoming}; {}", remedy());
+                Shortcoming::Unready { id, awaits_pods: false } => {
+                    let complaint = last_complaint(run, id).map(|text| format!(" ({text})")).unwrap_or_default();
+                    let message = format!("{shortcoming}{complaint}; {}", remedy());
                     if is_declared {
                         self.doubt(Some(Limit::NeverReady), message)
                     } else {

@@ -26,6 +26,8 @@ pub(crate) struct Object {
     pub exact: Exact,
     /// Digests of the values that differ between runs but not within one: the exact Pod template, and each UUID.
     pub digests: BTreeMap<String, u64>,
+    /// The message of each condition of a custom resource, by the condition's path. They are not compared or masked.
+    pub messages: BTreeMap<String, String>,
 }
 
 impl Object {

@@ -135,6 +135,7 @@ impl Rules {
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
         let digests = digests(&value, &id, is_masked);
+        let messages = if kind.is_empty() { messages(&value) } else { BTreeMap::new() };
         let exact = Exact::of(&id, text(&metadata["uid"]), &value);
         let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
@@ -175,6 +176,7 @@ impl Rules {
             fields,
             exact,
             digests,
+            messages,
             id,
         })
     }
@@ -200,6 +202,11 @@ fn implied_fields(object: &Value, generation: &Value, exact: &Exact) -> Vec<(Str
     let is_outdated = proofs.any(|it| it["observedGeneration"].is_number() && it["observedGeneration"] != *generation);
     let outdated = is_outdated.then(|| (Object::OUTDATED_CONDITION.to_owned(), true.into()));
     exact.certificates().into_iter().chain(outdated).collect()
+}
+
+fn messages(object: &Value) -> BTreeMap<String, String> {
+    let conditions = items(&object["status"]["conditions"]).iter().filter(|it| !text(&it["message"]).is_empty());
+    conditions.map(|it| (format!(".status.conditions.{}", text(&it["type"])), text(&it["message"]).into())).collect()
 }
 
 /// Returns whether a client has written a part of a status or the node of a Pod, which are otherwise left to the cluster.
