@@ -419,6 +419,12 @@ fn of_files<'a>(
             may_delete: true,
         });
     }
+    let outside = review.outside_deployer().zip(review.old.entries.first()).map(|(file, old)| Reader {
+        name: format!("the deployer in {}, which is outside the checked paths,", file.name),
+        site: review.pairing.site(old.deployer),
+        kind: Opaque::Source,
+        may_delete: true,
+    });
 
     // These can share any file with a build. That matters if the review would claim coverage, or that nothing changes.
     let sharing = unknown.iter().find(|reader| matches!(reader.kind, Opaque::OtherTool | Opaque::Generator));
@@ -450,7 +456,8 @@ fn of_files<'a>(
         // A link can lead to a directory.
         let is_manifest = states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
         let risk = |reader: &&Reader| (may_read(reader.kind, is_manifest), reader.may_delete);
-        let Some(reader @ Reader { name, site, .. }) = unknown.iter().rev().max_by_key(risk) else { continue };
+        let readers = unknown.iter().chain(outside.iter().filter(|_| state.is_checked));
+        let Some(reader @ Reader { name, site, .. }) = readers.rev().max_by_key(risk) else { continue };
         let (severity, reason) = match risk(&reader) {
             (true, true) => (Severity::Warning, format!("{name} may read it, and delete objects that may hold data")),
             (true, false) => (Severity::Note, format!("{name} may read it")),

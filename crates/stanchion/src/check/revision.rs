@@ -36,7 +36,7 @@ pub struct Revision {
     pub is_merge_base: bool,
     /// The user's name of the revision, and its commit.
     named: (String, String),
-    /// The paths of the submodules that have changed since, and whose earlier commits are not available.
+    /// The paths of the submodules that have changed since, and of which a version is not available.
     unread: Vec<String>,
     /// The canonical top of the user's work tree.
     pub top: PathBuf,
@@ -91,7 +91,7 @@ impl Revision {
         configuration: Option<&Path>,
     ) -> Result<Vec<(String, String)>, Error> {
         let paths = &sources.paths;
-        let reason = "the submodule has changed, which can delete data, and its previous commit is not available; fetch that commit";
+        let reason = "the submodule has changed, which can delete data, and its previous commit is not available or its new one is not checked out; fetch and update it";
         let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
         let reason = "the change removes or renames this path, which can delete data; check a directory that both revisions have";
         found.extend(
@@ -190,7 +190,7 @@ impl Revision {
 }
 
 /// Writes the files of a commit to `copy`, with the submodules whose commits the work tree at `top` has. Returns the paths of
-/// the other submodules, unless they are unchanged.
+/// the changed submodules that lack that commit, or whose present one is not checked out.
 fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<Vec<String>, Error> {
     let run = |arguments: &[&str]| git(top, arguments, Some(index))?.map_err(Error::Git);
     run(&["read-tree", "--no-sparse-checkout", commit])?;
@@ -199,10 +199,15 @@ fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<Ve
     let mut unread = Vec::new();
     for (commit, path) in entries.split('\0').filter_map(|entry| entry.strip_prefix("160000 ")?.split_once(" 0\t")) {
         let submodule = top.join(path);
-        if submodule.join(".git").exists() && git(&submodule, &["cat-file", "-e", commit], None)?.is_ok() {
+        let recorded = git(top, &["rev-parse", "--verify", &format!(":0:{path}")], None)?;
+        let is_changed = recorded.as_deref() != Ok(commit);
+        let is_available =
+            submodule.join(".git").exists() && git(&submodule, &["cat-file", "-e", commit], None)?.is_ok();
+        if is_available {
             let nested = copy_commit(&submodule, commit, &copy.join(path), index)?;
             unread.extend(nested.into_iter().map(|inner| format!("{path}/{inner}")));
-        } else if git(top, &["rev-parse", "--verify", &format!(":0:{path}")], None)?.as_deref() != Ok(commit) {
+        }
+        if is_changed && (!is_available || git(&submodule, &["rev-parse", "HEAD"], None)? != recorded) {
             unread.push(path.to_owned());
         }
     }

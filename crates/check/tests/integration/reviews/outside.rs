@@ -6,7 +6,11 @@ use super::*;
 fn review_path(path: &str, files: &Files, edits: &Files) -> String {
     let root = parent().replace("{prune: true}", "{}");
     let files = [&[("clusters/root.yaml", &*root), ("children/shop.yaml", APPLICATION)], files].concat();
-    let copies = [repository(&files), repository(&[&files, edits].concat())];
+    compare_path(path, &files, &[&files, edits].concat())
+}
+
+fn compare_path(path: &str, old: &Files, new: &Files) -> String {
+    let copies = [repository(old), repository(new)];
     compare_sources(copies.each_ref().map(|copy| {
         let top = copy.path().canonicalize().unwrap();
         assert!(Command::new("git").args(["init", "--quiet"]).current_dir(&top).status().unwrap().success());
@@ -43,4 +47,19 @@ fn the_removal_of_an_outside_deployer_is_found_among_other_edits() {
     let edits = [("a.txt", "text"), ("children/shop.yaml", CONFIG_MAP)];
     let report = review_path("apps", &[("apps/a.yaml", CLAIM)], &edits);
     assert_eq!(severities(&report, "declared outside them"), ["warning"], "{report}");
+}
+
+#[test]
+fn an_outside_deployer_may_depend_on_the_paths_of_the_checked_files() {
+    for (deployer, is_reported) in [(APPLICATION, true), (CONFIG_MAP, false)] {
+        let common = [("argo/shop.yaml", deployer), ("apps/web/a.yaml", CONFIG_MAP)];
+        let review = |old, new| compare_path("apps", &[&common[..], &[old]].concat(), &[&common[..], &[new]].concat());
+        expect(&review(("apps/db/a.yaml", CLAIM), ("apps/database/a.yaml", CLAIM)), "data loss", is_reported);
+        expect(
+            &review(("apps/db/config.yaml", "name: a"), ("apps/db/config.yaml", "name: b")),
+            "may read it",
+            is_reported,
+        );
+        expect(&review(("other/config.yaml", "name: a"), ("other/config.yaml", "name: b")), "may read it", false);
+    }
 }

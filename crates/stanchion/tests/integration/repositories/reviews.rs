@@ -9,9 +9,14 @@ const PRUNE: &str = "  prune: true\n";
 impl Repository {
     /// Commits all files.
     pub(super) fn commit(&self) {
-        for args in ["init -q", "add -A", "-c user.name=a -c user.email=a@example.com commit -q --allow-empty -m a"] {
+        self.git(&["init -q", "add -A", "commit -q --allow-empty -m a"]);
+    }
+
+    fn git(&self, commands: &[&str]) {
+        for args in commands {
             let mut git = self.command("git");
             git.envs([("GIT_CONFIG_GLOBAL", "/dev/null"), ("GIT_CONFIG_NOSYSTEM", "1")]);
+            git.args(["-c", "user.name=a", "-c", "user.email=a@example.com"]);
             assert!(git.args(args.split(' ')).status().unwrap().success());
         }
     }
@@ -429,6 +434,18 @@ fn a_submodule_is_compared_at_its_recorded_commit() {
     assert!(
         repository.review(covered, 1, &["unknown apps"]).contains("error: not compared: the submodule has changed")
     );
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_submodule_must_be_checked_out_at_its_new_commit() {
+    let repository = Repository::new(&[("shop.yaml", &application("shop", "automated: {prune: true}"))]);
+    let submodule = Repository::new(&[("claim.yaml", &claim("1Gi")), ("map.yaml", &config_map("a"))]);
+    submodule.commit();
+    std::fs::rename(submodule.root.path(), repository.root.path().join("apps")).unwrap();
+    repository.commit();
+    repository.git(&["-C apps rm -q claim.yaml", "-C apps commit -q -m a", "add apps", "-C apps checkout -q HEAD~"]);
+    assert!(repository.review("--strict", 1, &["unknown apps"]).contains("its new one is not checked out"));
 }
 
 #[test]
