@@ -231,6 +231,19 @@ impl Facts<'_> {
             || Retained::of(deployer, &manifest.value).has_unknown
     }
 
+    /// Returns whether the cause of an error has a placeholder of argocd-vault-plugin. An Application need not name that
+    /// plugin, because Argo CD can discover it.
+    fn may_be_injected(&self, error: &Diagnostic) -> bool {
+        let Entry { manifest, deployer, .. } = self.entry;
+        let has_path = manifest.value.annotation("avp.kubernetes.io/path").is_some();
+        let has_placeholder = |text: &str| {
+            text.split_once('<').is_some_and(|(_, rest)| rest.contains('>') && (has_path || rest.starts_with("path:")))
+        };
+        let cause = manifest.field(&error.field).unwrap_or(&manifest.value);
+        deployer.tool == Tool::Argo
+            && field::leaves("", cause).iter().any(|(_, it)| it.as_str().is_some_and(has_placeholder))
+    }
+
     /// Returns the missing part of the proof that the cluster rejects the object.
     fn doubt(&self, error: &Diagnostic) -> Option<Doubt> {
         let Entry { manifest, deployer, .. } = self.entry;
@@ -269,6 +282,7 @@ impl Facts<'_> {
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
             (error.cause == Cause::RejectedUpdate && may_be_gone, Doubt::ExpiredJob),
             (self.policies.iter().any(|policy| denies_by_user(policy, &error.message)), Doubt::User),
+            (self.may_be_injected(error), Doubt::Plugin),
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];
         let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);

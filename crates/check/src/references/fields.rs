@@ -268,12 +268,12 @@ fn collect<'a>(spec: &'a Value, found: &mut Vec<Reference<'a>>) {
     walk("spec", "spec", spec, &mut |field, key, value| {
         let Some((kind, name_field, parts)) = target(key, value) else { return true };
         let name = text(value, &[name_field]);
-        if parts.is_empty() {
-            found.push(Reference::new(format!("{field}.{name_field}"), kind, name, None));
-        }
-        for (below, part) in parts {
-            found.push(Reference::new(format!("{field}.{below}"), kind, name, Some(part)));
-        }
+        let reference = |below: &str, part| Reference {
+            namespace: given(value, &["namespace"]),
+            ..Reference::new(format!("{field}.{below}"), kind, name, part)
+        };
+        found.extend(parts.is_empty().then(|| reference(name_field, None)));
+        found.extend(parts.into_iter().map(|(below, part)| reference(&below, Some(part))));
         false
     });
 }
@@ -281,7 +281,7 @@ fn collect<'a>(spec: &'a Value, found: &mut Vec<Reference<'a>>) {
 /// The kind of a target, the field with its name, and the needed keys or ports with their fields.
 type Target<'a> = (&'a str, &'static str, Vec<(String, String)>);
 
-/// Reads a required reference within one namespace from the value of a field named `key`.
+/// Reads a required reference from the value of a field named `key`.
 fn target<'a>(key: &str, value: &'a Value) -> Option<Target<'a>> {
     let part = |path: &[&str]| value.at(path).map(|_| (path.join("."), scalar(value, path)));
     let keys = || {
@@ -289,7 +289,7 @@ fn target<'a>(key: &str, value: &'a Value) -> Option<Target<'a>> {
         items.map(|(index, item)| (format!("items[{index}].key"), scalar(item, &["key"]))).collect()
     };
     Some(match key {
-        _ if is_true(value, &["optional"]) || value.get("namespace").is_some() => return None,
+        _ if is_true(value, &["optional"]) => return None,
         "secretKeyRef" | "secretRef" => ("Secret", "name", Vec::from_iter(part(&["key"]))),
         "configMapKeyRef" | "configMapRef" => ("ConfigMap", "name", Vec::from_iter(part(&["key"]))),
         "secret" => ("Secret", if value.get("name").is_some() { "name" } else { "secretName" }, keys()),

@@ -30,6 +30,41 @@ fn expect_warning(report: &str, text: Option<&str>) {
 }
 
 #[test]
+fn a_backend_in_a_named_namespace_must_have_its_port() {
+    let service =
+        "{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop}, spec: {ports: [{port: 8080}]}}";
+    let route = |namespace, port| {
+        format!(
+            "{{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {{name: a}},
+            spec: {{rules: [{{backendRefs: [{{name: web, namespace: {namespace}, port: {port}}}]}}]}}}}"
+        )
+    };
+    for (namespace, port, warning) in [
+        ("shop", 80, Some("has no port 80")),
+        ("shop", 8080, None),
+        ("other", 8080, Some("nothing is known to create")),
+    ] {
+        expect_warning(&edit(APPLICATION, &[service], &[service, &route(namespace, port)]), warning);
+    }
+}
+
+#[test]
+fn a_placeholder_of_the_vault_plugin_proves_no_error() {
+    for (metadata, data, expected) in [
+        ("name: '<path:a/b#name>'", "", "warning"),
+        ("name: a", "a: '<path:a/b#key>'", "warning"),
+        ("name: a, annotations: {avp.kubernetes.io/path: a/b}", "a: <key>", "warning"),
+        ("name: a", "a: <key>", "error"),
+        ("name: A, annotations: {a: '<path:a/b#key>'}", "", "error"),
+    ] {
+        let secret = format!("{{apiVersion: v1, kind: Secret, metadata: {{{metadata}}}, data: {{{data}}}}}");
+        let report = edit(APPLICATION, &[ACCOUNT], &[ACCOUNT, &secret]);
+        assert!(severities(&report, "").iter().any(|it| it == expected), "{report}");
+        expect(&report, "a plugin of Argo CD may change it", expected == "warning");
+    }
+}
+
+#[test]
 fn deleting_an_object_in_use_is_a_warning() {
     let binding = |kind| {
         format!(
