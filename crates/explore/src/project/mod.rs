@@ -7,6 +7,7 @@ mod overlay;
 
 use crate::rig::{Certificate, Products};
 use crate::scenario::{self, Action, Manifest};
+use crate::state::Id;
 use crate::{Error, Step, tool};
 use container::Container;
 use object::Value;
@@ -73,25 +74,33 @@ pub(crate) fn samples() -> Result<(Vec<Action>, Vec<Error>), Error> {
     Ok((actions, errors))
 }
 
-/// Removes and returns the samples that only add further resources of some kinds, which no other sample refers to. Each
+/// Removes and returns the samples that only add further resources of some kinds, and whose objects no other sample has or refers to. Each
 /// of them would make every run longer, and add about as many perturbations as the first.
 pub(crate) fn take_further_samples(samples: &mut Vec<Action>) -> Vec<Action> {
-    let mut contents = String::new();
-    for manifest in samples.iter().flat_map(|sample| &sample.manifests) {
+    let content = |manifest: &Manifest| {
         let mut content = manifest.object.clone();
         content.remove_at(&["metadata"]);
-        object::json::write(&mut contents, &content);
-    }
-    let mut counts = BTreeMap::<String, usize>::new();
-    let is_further = |sample: &mut Action| {
-        let ids = || sample.manifests.iter().map(|manifest| &manifest.id);
-        let kinds: BTreeSet<_> = ids().filter(|id| id.builtin_kind().is_empty()).map(|id| &id.kind).collect();
-        kinds.iter().for_each(|kind| *counts.entry((*kind).clone()).or_default() += 1);
-        !kinds.is_empty()
-            && kinds.iter().all(|kind| counts[*kind] > SAMPLES_PER_KIND)
-            && !ids().any(|id| id.builtin_kind() == "Namespace" || contents.contains(&format!("{:?}", id.name)))
+        (manifest.id.clone(), object::json::to_string(&content))
     };
-    samples.extract_if(.., is_further).collect()
+    let contents = Vec::from_iter(samples.iter().map(|sample| Vec::from_iter(sample.manifests.iter().map(content))));
+    let is_shared = |id: &Id, own: usize| {
+        let mut others = contents.iter().enumerate().filter(|(index, _)| *index != own).flat_map(|(_, all)| all);
+        others.any(|(other, content)| other == id || content.contains(&format!("{:?}", id.name)))
+    };
+    let mut further = Vec::new();
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for (index, manifests) in contents.iter().enumerate() {
+        let ids = || manifests.iter().map(|(id, _)| id);
+        let kinds = Vec::from_iter(ids().filter(|id| id.builtin_kind().is_empty()).map(|id| id.kind.as_str()));
+        further.push(
+            !kinds.is_empty()
+                && kinds.iter().all(|kind| counts.get(kind).is_some_and(|count| *count >= SAMPLES_PER_KIND))
+                && !ids().any(|id| id.builtin_kind() == "Namespace" || is_shared(id, index)),
+        );
+        kinds.into_iter().for_each(|kind| *counts.entry(kind).or_default() += 1);
+    }
+    let mut further = further.into_iter();
+    samples.extract_if(.., |_| further.next() == Some(true)).collect()
 }
 
 /// Checks that the working directory has a project.
@@ -295,6 +304,17 @@ mod tests {
         let mut samples = databases.into_iter().chain(secrets).chain([("Backup", "k", "e")]).map(sample).collect();
         assert_eq!(Sequence::describe(&take_further_samples(&mut samples)), "d f");
         assert_eq!(Sequence::describe(&samples), "a b c e g h i j k");
+
+        let file = |objects: &[(&str, &str, &str)]| Action {
+            manifests: objects.iter().flat_map(|object| sample(*object).manifests).collect(),
+            ..sample(objects[0])
+        };
+        let mut samples = vec![
+            file(&[("Db", "a", ""), ("Db", "b", ""), ("Db", "c", ""), ("Secret", "shared", "")]),
+            file(&[("Db", "d", "own"), ("Secret", "own", "")]),
+            file(&[("Db", "e", ""), ("Secret", "shared", "")]),
+        ];
+        assert_eq!(Sequence::describe(&take_further_samples(&mut samples)), "d");
     }
 
     #[test]
