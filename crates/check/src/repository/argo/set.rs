@@ -1,20 +1,22 @@
 //! Generates the Applications of an ApplicationSet.
 
 use super::Application;
-use super::generators::{CLUSTER_SELECTOR, Generators, Unavailable};
+use super::generators::{CLUSTER_SELECTOR, Generators, Unavailable, is_cluster_metadata, is_mapping, kinds};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::inventory::{Opaque, UNKNOWN_CLUSTER};
 use crate::proof::Doubt;
-use crate::repository::fields::{given, is_true, list, merge, nodes, scalar, spec_of};
+use crate::repository::fields::{entries, given, is_true, list, nodes, spec_of, text};
 use crate::repository::helm::{Owner, computes_with};
 use crate::repository::{Build, Context};
-use crate::unknown::{Unknowns, contains_placeholder};
+use crate::unknown::{Unknowns, contains_placeholder, has_placeholder};
 use object::selector::Labels;
-use object::{Map, Value, json, yaml};
+use object::{Map, Value, json, map, yaml};
 use std::collections::{BTreeSet, HashMap};
 use template::{Data, Functions, MissingKey, Settings, Template};
+
+const FINALIZERS: [&str; 2] = ["metadata", "finalizers"];
 
 /// The template language of an ApplicationSet.
 #[derive(Clone, Copy)]
@@ -24,9 +26,18 @@ pub(super) enum Syntax {
     Go(MissingKey),
 }
 
-/// Returns the placeholder for the name of a cluster.
-pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) -> String {
-    unknowns.placeholder(UNKNOWN_CLUSTER)
+/// Returns the placeholders for the parameters of a cluster.
+pub(super) fn cluster_parameters(unknowns: &mut Unknowns) -> Value {
+    let mut parameters = map! { "name" => unknowns.placeholder(UNKNOWN_CLUSTER) };
+    for key in ["nameNormalized", "server", "project"] {
+        parameters.insert(key, unknowns.placeholder(&format!("{key}({UNKNOWN_CLUSTER})")));
+    }
+    parameters.into()
+}
+
+/// Makes reports show the name of an unknown cluster, and its other parameters, in place of their placeholders.
+pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) {
+    cluster_parameters(unknowns);
 }
 
 /// Returns the Applications. A generator that needs more than the repository yields the template as it is written.
@@ -38,18 +49,27 @@ pub(in crate::repository) fn generate(
     build: &mut Build,
 ) -> Vec<Application> {
     let (owner, spec) = (Owner::new(manifest, "spec"), spec_of(&manifest.value));
-    let is_strict = list(spec, &["goTemplateOptions"]).contains(&"missingkey=error".into());
+    let mut options = list(spec, &["goTemplateOptions"]).iter().filter_map(Value::as_str);
+    let missing_key = match options.rfind(|option| option.starts_with("missingkey=")) {
+        Some("missingkey=error") => MissingKey::Error,
+        Some("missingkey=zero") => MissingKey::Zero,
+        _ => MissingKey::Invalid,
+    };
     let syntax = match is_true(spec, &["goTemplate"]) {
-        true => Syntax::Go(if is_strict { MissingKey::Error } else { MissingKey::Invalid }),
+        true => Syntax::Go(missing_key),
         false => Syntax::Plain,
     };
     let patch = given(spec, &["templatePatch"]);
     let (mut applications, mut obstacle) = (Vec::new(), None);
     let listed = Some(list(spec, &["generators"])).filter(|all| !all.is_empty()).unwrap_or(&[Value::Null]);
-    for (position, generator) in listed.iter().enumerate() {
+    for (position, generator, kind) in listed.iter().enumerate().flat_map(|(position, entry)| {
+        let unknown = kinds(entry).next().is_none().then_some(None);
+        kinds(entry).map(Some).chain(unknown).map(move |kind| (position, entry, kind))
+    }) {
         let mut template = spec.get("template").cloned().unwrap_or_default();
-        let overrides = generator.as_object().into_iter().flat_map(Map::values).filter_map(|it| it.get("template"));
-        overrides.for_each(|own| merge(&mut template, &without_blanks(own)));
+        if let Some(own) = kind.and_then(|(_, options)| options.get("template")) {
+            override_template(&mut template, own);
+        }
         let mut generators = Generators {
             syntax,
             names: &context.names,
@@ -57,15 +77,27 @@ pub(in crate::repository) fn generate(
             file: manifest.file(),
             assumes_cluster: false,
             is_approximate: false,
-            assumes_globbing: false,
+            is_assumed: false,
+            is_filtered: false,
+            applies_nested_selectors: is_true(spec, &["applyNestedSelectors"]),
             revisions: BTreeSet::new(),
             inputs: &mut build.covered,
         };
-        let parameters = generators.evaluate(generator);
-        let Generators { syntax, assumes_cluster: is_open, is_approximate, assumes_globbing, revisions: read, .. } =
-            generators;
+        let parameters = match kind {
+            Some(kind) => generators.evaluate(generator, kind, 0),
+            None => Err(Unavailable::Unsupported("an entry without a known generator")),
+        };
+        let Generators {
+            syntax,
+            assumes_cluster: is_open,
+            is_approximate,
+            is_assumed,
+            is_filtered,
+            revisions: read,
+            ..
+        } = generators;
         revisions.extend(read.iter().map(|revision| (format!("{position} {revision}"), String::new())));
-        let common_doubt = (is_approximate || assumes_globbing).then_some(Doubt::UnknownParameters);
+        let common_doubt = (is_approximate || is_assumed || is_filtered).then_some(Doubt::UnknownParameters);
         let decisive = [template.get("spec"), spec.get("templatePatch"), Some(generator)];
         let instantiate = |parameters: &Value| {
             // A placeholder would select one branch, and a review would miss the objects of the others.
@@ -87,15 +119,14 @@ pub(in crate::repository) fn generate(
         };
         match parameters.and_then(|all| all.iter().map(instantiate).collect::<Result<Vec<_>, Unavailable>>()) {
             Ok(generated) => {
-                // A filter can test the labels of the clusters, which are unknown.
-                if is_approximate || is_open && generator.get("selector").is_some() {
+                if is_approximate || is_filtered {
                     build.opaque(Opaque::Generator, Vec::new());
                 }
                 applications.extend(generated);
             }
             Err(cause) => {
                 build.opaque(Opaque::Generator, Vec::new());
-                if !is_open && !assumes_globbing && is_mistake(&cause) {
+                if !is_open && common_doubt.is_none() && is_mistake(&cause) {
                     owner.fail("template", &format!("failed to generate Applications: {cause}"), build);
                     continue;
                 }
@@ -104,8 +135,9 @@ pub(in crate::repository) fn generate(
                 // The base of a `merge` is visited last.
                 let clusters = nodes(generator, |_, _| false).filter(|(key, _)| *key == "clusters").last();
                 let selector = clusters.and_then(|(_, options)| Labels::from_object(options.get("selector")?).ok());
+                add_finalizer(spec, &mut template);
                 applications.push(Application {
-                    value: template.clone(),
+                    value: template,
                     is_open: true,
                     is_exact: false,
                     doubt,
@@ -130,10 +162,6 @@ pub(in crate::repository) fn generate(
     for Application { value, .. } in &mut applications {
         value.set_at(&["kind"], "Application".into());
         value.set_at(&["metadata", "namespace"], manifest.value.namespace().into());
-        // The controller adds the finalizer that deletes an Application's objects with it.
-        if !is_true(spec, &["syncPolicy", "preserveResourcesOnDeletion"]) {
-            value.set_at(&["metadata", "finalizers"], vec!["resources-finalizer.argocd.argoproj.io"].into());
-        }
     }
     applications
 }
@@ -142,7 +170,7 @@ pub(in crate::repository) fn generate(
 fn is_undecided(value: &Value, parameters: &Value) -> bool {
     let is_unknown = |path: &[&str]| match parameters.at(path) {
         Some(parameter) => contains_placeholder(parameter),
-        None => path.first() == Some(&"metadata") && parameters.get(CLUSTER_SELECTOR).is_some(),
+        None => path.first().is_some_and(|name| is_cluster_metadata(parameters, name)),
     };
     nodes(value, |_, _| false).filter_map(|(_, node)| node.as_str()).any(|text| computes_with(text, is_unknown))
 }
@@ -164,7 +192,7 @@ fn share_selectors(applications: &mut [Application]) {
 /// Returns whether Argo CD would fail too. It has a few functions that are not available here.
 fn is_mistake(cause: &Unavailable) -> bool {
     let lacks = |name: &&str| cause.to_string().ends_with(&format!("function {name:?} not defined"));
-    matches!(cause, Unavailable::Template(_) | Unavailable::Unreadable(_))
+    matches!(cause, Unavailable::Template(_) | Unavailable::Rejected(_))
         && !["normalize", "slugify", "fromYamlArray", "tpl"].iter().any(lacks)
 }
 
@@ -184,27 +212,92 @@ fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
 fn expand_normalize(text: &str) -> String {
     let invalid = (' '..='~').filter(|c| !c.is_ascii_alphanumeric() && !"-.".contains(*c));
     let steps: String = invalid.map(|c| format!("| replace {:?} \"-\" ", c.to_string())).collect();
-    let pipeline = format!("| lower {steps}| trunc 253 | trimAll \"-.\"");
+    let cluster = cluster_parameters(&mut Unknowns::default());
+    let [name, normalized] = ["name", "nameNormalized"].map(|key| cluster.str_at(&[key]).unwrap_or_default());
+    let pipeline = format!("| replace {name:?} {normalized:?} | lower {steps}| trunc 253 | trimAll \"-.\"");
     text.replace("|normalize", "| normalize").replace("| normalize", &pipeline)
 }
 
 fn instantiate(spec: &Value, template: &Value, parameters: &Value, syntax: Syntax) -> Result<Value, Unavailable> {
-    let mut application = syntax.render_tree(template, parameters)?;
+    let mut application = template.clone();
+    // Without parameters, Argo CD uses the template as it is.
+    if entries(parameters, &[]).next().is_some() {
+        application = syntax.render_tree(template, parameters)?;
+        add_finalizer(spec, &mut application);
+    }
     if let Some(patch) = given(spec, &["templatePatch"]) {
-        let patch = yaml::parse(syntax.render(patch, parameters)?.as_bytes())
-            .map_err(|_| Unavailable::Malformed("templatePatch".to_owned()))?;
-        merge(&mut application, &without_blanks(&patch));
+        application = apply_patch(application, &syntax.render(patch, parameters)?)?;
+    }
+    // A cluster is the same destination by its address as by its name.
+    let cluster = cluster_parameters(&mut Unknowns::default());
+    let server = ["spec", "destination", "server"];
+    if application.at(&server) == cluster.get("server") {
+        application.set_at(&server, text(&cluster, &["name"]).into());
     }
     Ok(application)
 }
 
-/// Returns the fields of a partial Application that are neither null nor empty strings.
-fn without_blanks(value: &Value) -> Value {
-    let fields =
-        value.as_object().into_iter().flat_map(Map::iter).filter(|(_, it)| !it.is_null() && it.as_str() != Some(""));
-    Value::Object(
-        fields.map(|(key, it)| (key, if it.as_object().is_some() { without_blanks(it) } else { it.clone() })).collect(),
-    )
+/// Adds the finalizer that deletes an Application's objects with it, unless the template has finalizers of its own.
+fn add_finalizer(spec: &Value, application: &mut Value) {
+    if !is_true(spec, &["syncPolicy", "preserveResourcesOnDeletion"]) && list(application, &FINALIZERS).is_empty() {
+        application.set_at(&FINALIZERS, vec!["resources-finalizer.argocd.argoproj.io"].into());
+    }
+}
+
+/// Applies a rendered `templatePatch` as a strategic merge patch. A null deletes its field, and only finalizers are merged
+/// as a list.
+fn apply_patch(application: Value, written: &str) -> Result<Value, Unavailable> {
+    let is_json = written.trim_start().starts_with('{');
+    let parsed = if is_json { json::parse(written.as_bytes()).ok() } else { yaml::parse(written.as_bytes()).ok() };
+    let mut patch = match parsed.filter(is_mapping) {
+        Some(Value::Null) => return Ok(application),
+        Some(patch) => patch,
+        None if has_placeholder(written) => return Err(Unavailable::Undecided),
+        None => {
+            let format = if is_json { "JSON, although it starts with a brace" } else { "YAML with a mapping" };
+            return Err(Unavailable::Rejected(format!("the rendered templatePatch is not valid {format}")));
+        }
+    };
+    let directives = ["$patch", "$retainKeys", "$deleteFromPrimitiveList/", "$setElementOrder/"];
+    if nodes(&patch, |_, _| false).any(|(key, _)| directives.iter().any(|directive| key.starts_with(directive))) {
+        return Err(Unavailable::Unsupported("a directive in templatePatch"));
+    }
+    // Argo CD has no schema to merge these with, and its current versions fail.
+    let values = ["spec", "source", "helm", "valuesObject"];
+    let is_nested = |value: &Value| matches!(value, Value::Object(_) | Value::Array(_));
+    let is_in_template = |key| application.at(&values).and_then(|own| own.get(key)).is_some_and(is_nested);
+    if entries(&patch, &values).any(|(key, value)| is_nested(value) && is_in_template(key)) {
+        return Err(Unavailable::Unsupported("a templatePatch for a map or a list in valuesObject"));
+    }
+    if let Some(added) = patch.at(&FINALIZERS).and_then(Value::as_array) {
+        let retained = list(&application, &FINALIZERS).iter().filter(|finalizer| !added.contains(finalizer));
+        let merged = added.iter().chain(retained).cloned().collect();
+        patch.set_at(&FINALIZERS, Value::Array(merged));
+    }
+    let project = application.at(&["spec", "project"]).cloned();
+    let mut patched = patch::merge::apply(application, patch);
+    // Argo CD does not let a patch change the project.
+    if let Some(project) = project {
+        patched.set_at(&["spec", "project"], project);
+    }
+    Ok(patched)
+}
+
+/// Applies the `template` of a generator to that of its set. Go's zero values, such as `false`, override nothing.
+fn override_template(template: &mut Value, own: &Value) {
+    for (key, value) in entries(own, &[]) {
+        let is_zero =
+            matches!(value, Value::Bool(false) | Value::Int(0)) || value.as_array().is_some_and(<[_]>::is_empty);
+        let is_ignored = value.is_null() || value.as_str() == Some("") || is_zero && template.get(key).is_some();
+        // Argo CD holds `valuesObject` as one piece of JSON.
+        if value.as_object().is_some() && key != "valuesObject" {
+            let mut section = template.get(key).cloned().unwrap_or_else(|| Map::new().into());
+            override_template(&mut section, value);
+            template.set_at(&[key], section);
+        } else if !is_ignored {
+            template.set_at(&[key], value.clone());
+        }
+    }
 }
 
 impl Syntax {
@@ -223,7 +316,7 @@ impl Syntax {
 
     fn render(self, text: &str, parameters: &Value) -> Result<String, template::Error> {
         let lookup =
-            |name: &str| Some(parameters.get(name).map_or_else(|| format!("{{{{{name}}}}}"), |it| scalar(it, &[])));
+            |name: &str| Some(parameters.str_at(&[name]).map_or_else(|| format!("{{{{{name}}}}}"), str::to_owned));
         match self {
             Syntax::Go(missing_key) if text.contains("{{") => {
                 Template::parse("", &expand_normalize(text), Functions::Sprig)?

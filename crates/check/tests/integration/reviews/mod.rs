@@ -26,6 +26,7 @@ mod prerequisites;
 mod references;
 mod releases;
 mod renames;
+mod sets;
 mod uncompared;
 mod updates;
 mod workloads;
