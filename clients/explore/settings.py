@@ -55,6 +55,8 @@ def reconcile(database: Json) -> None:
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": None}})
     old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
     data = {key: str(value) for key, value in database.get("spec", {}).items() if key != "tier" or "copies-tier" in BUGS}
+    if "ignores-spec" in BUGS:
+        data = {}
     data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())
     if "large" in BUGS:
         data["padding"] = "x" * 200_000
@@ -76,9 +78,9 @@ def reconcile(database: Json) -> None:
     if "fixed-size" in BUGS:
         spec = CLAIM_SPEC | {"resources": {"requests": {"storage": f"{data['replicas']}Gi"}}}
         send("POST", CLAIMS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
-    if "warns" in BUGS and data["replicas"] != "1":
+    if "always-warns" in BUGS or ("warns" in BUGS and data["replicas"] != "1"):
         subject = owner | {"namespace": "default"}
-        event = {"metadata": {"name": name}, "involvedObject": subject, "type": "Warning", "reason": "ResizeUnsupported"}
+        event = {"metadata": {"name": f"{name}-{data['replicas']}"}, "involvedObject": subject, "type": "Warning", "reason": "ResizeUnsupported"}
         send("POST", "/api/v1/namespaces/default/events", event, tolerated=409)
     if "kills-pods" in BUGS and uid not in reconciled:
         send("DELETE", PODS)

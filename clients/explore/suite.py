@@ -263,6 +263,7 @@ def test_a_claim_must_grow_but_need_not_shrink(work: Path) -> None:
     expect(check_history(work, 1, "fixed-size", "small.yaml", "large.yaml"), 'requests.storage: "1Gi" instead of "2Gi" without any fault')
     expect(check_history(work, 0, "fixed-size", "large.yaml", "small.yaml"), "Hint", '"2Gi" instead of "1Gi"')
     expect(check_history(work, 0, "fixed-size warns", "small.yaml", "large.yaml"), "Hint", '"1Gi" instead of "2Gi"')
+    expect(check_history(work, 1, "fixed-size always-warns", "small.yaml", "large.yaml"), '"1Gi" instead of "2Gi" without any fault')
 
 
 def test_a_restart_must_not_stop_pods(work: Path) -> None:
@@ -549,6 +550,15 @@ def test_a_replay_whose_edit_changes_nothing_is_no_result(work: Path) -> None:
     explore(work, 1, "--operator=./settings.py fixed-size", "--edits=1", str(sample))
     sample.write_text((HERE / "large.yaml").read_text())
     expect(explore(work, 2, f"--replay={work}/1.yaml").stderr, "no longer changes anything")
+
+
+def test_a_replay_that_starts_with_an_edit_needs_its_effect(work: Path) -> None:
+    edit = {"kind": "Database", "name": "db", "field": ["spec", "replicas"], "value": 2}
+    for bugs, sample, code in [("", "small.yaml", 0), ("ignores-spec", "small.yaml", 2), ("", "large.yaml", 2)]:
+        scenario = {"operator": f"./settings.py {bugs}", "steps": [sample, sample]}
+        replay = {"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}, "edits": [{"step": 1, "edit": edit}]}
+        (work / "replay").write_text(json.dumps(replay))
+        assert ("no longer changes anything" in explore(work, code, f"--replay={work}/replay").stderr) == (code == 2)
 
 
 def test_a_recovered_panic_is_a_finding(work: Path) -> None:

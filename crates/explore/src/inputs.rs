@@ -4,6 +4,7 @@ use crate::edit::to_json;
 use crate::evidence::is_setback;
 use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Checkpoint, Id, Object, Readiness, Rules, Symptom, differing, is_within, mentions_volume};
+use crate::workloads::mounts;
 use kinds::quantity::Quantity;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -195,11 +196,14 @@ fn is_volume_report(difference: &Symptom) -> bool {
 }
 
 /// Returns whether the state of `cause` can explain that of `object`: both belong to one custom resource, or `cause`
-/// belongs to none.
+/// belongs to none. A claim belongs to the resource whose workload creates or mounts it, even without an owner.
 fn may_concern(state: &Checkpoint, cause: &Id, object: &Id) -> bool {
     let resources = state.objects.iter().map(|it| &it.id).filter(|id| id.builtin_kind().is_empty());
     let families = resources.map(|id| &state.dependents(&[id].into()) | &[id].into());
-    let has = |family: &BTreeSet<&Id>, member: &Id| family.iter().any(|id| member.stands_for(id));
+    let has = |family: &BTreeSet<&Id>, member: &Id| {
+        let mut own = state.objects.iter().filter(|it| family.contains(&it.id));
+        family.iter().any(|id| member.stands_for(id)) || own.any(|it| it.has_template_of(member) || mounts(it, member))
+    };
     let families = Vec::from_iter(families.filter(|family| has(family, cause)));
     families.is_empty() || families.iter().any(|family| has(family, object))
 }
@@ -280,7 +284,10 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
     let runs_job = extras.any(|(job, _)| after.created.iter().any(|new| job.stands_for(&new.id)));
     match (object.builtin_kind(), difference) {
         // A status that merely mentions a volume may also claim that it has grown.
-        _ if is_unexpanded(difference, after) => after.volume_warnings.is_empty() && !all.iter().any(is_setback),
+        _ if is_unexpanded(difference, after) => {
+            let failing = all.iter().filter(|it| is_setback(it)).filter_map(Symptom::object);
+            !failing.chain(&after.volume_warnings).any(|resource| may_concern(after, object, resource))
+        }
         ("Job", Symptom::Count { actual, expected, .. }) => actual < expected && !runs_job,
         ("Job", Symptom::Field { field, .. } | Symptom::Mismatch { field, .. }) => {
             is_within(field, "spec") && !runs_job
@@ -301,6 +308,16 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
         }
         _ => false,
     }
+}
+
+/// Returns whether the generated edit of a step has an effect. The edit of a first version shows it in the next one.
+pub(crate) fn is_effective_edit(actions: &[Action], step: usize, states: &[Checkpoint]) -> bool {
+    let edited = &actions[step - 1];
+    let is_version =
+        |step: &usize| matches!(actions[step - 1].step, Step::Apply(_)) && actions[step - 1].overlaps(edited);
+    let is_first = !(1..step).any(|earlier| is_version(&earlier));
+    let shown = (step + 1..=actions.len()).find(is_version).filter(|_| is_first).unwrap_or(step);
+    has_effect(&actions[shown - 1], &states[shown - 1], &states[shown])
 }
 
 /// Returns whether a step has changed anything but its own manifests.
@@ -464,6 +481,23 @@ mod tests {
                 ..Checkpoint::default()
             };
             assert_eq!(super::classify(&steps("a1 a2"), &state, differences).wrong.len(), wrong, "{kind} of {owner}");
+        }
+    }
+
+    #[test]
+    fn a_claim_without_an_owner_concerns_the_resource_of_its_workload() {
+        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
+        let resource = |name: &str| reduce(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: {name}}}}}"));
+        let set = reduce(
+            "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: s, ownerReferences: [{kind: Db, name: a}]}, spec: {
+            volumeClaimTemplates: [{metadata: {name: data}}],
+            template: {spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: logs}}]}}}}",
+        );
+        let state =
+            Checkpoint { objects: [resource("a"), resource("b"), set].map(Into::into).into(), ..Checkpoint::default() };
+        for (name, expected) in [("data-s-0", [true, false]), ("logs", [true, false]), ("other", [true, true])] {
+            let claim = reduce(&format!("{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {name}}}}}"));
+            assert_eq!(["a", "b"].map(|it| may_concern(&state, &claim.id, &resource(it).id)), expected, "{name}");
         }
     }
 

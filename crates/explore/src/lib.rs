@@ -4,8 +4,8 @@
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `shortcoming`, `evidence`, `priority`, `plan`, `run`, `recording`, `pool`, `judgement`, `custody`, `workloads`, `rig`,
-//! `invariant`, `inputs`, `generate`, `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may
+//! `shortcoming`, `evidence`, `priority`, `plan`, `run`, `recording`, `pool`, `judgement`, `custody`, `rig`,
+//! `invariant`, `inputs`, `workloads`, `generate`, `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may
 //! read the settings in `checks`.
 //! This crate is internal.
 

@@ -108,6 +108,12 @@ pub(crate) fn pod_spec(id: &Id) -> Option<&'static str> {
     }
 }
 
+/// Returns whether the Pods of a workload mount a claim.
+pub(crate) fn mounts(workload: &Object, claim: &Id) -> bool {
+    claim.builtin_kind() == "PersistentVolumeClaim"
+        && needs(workload).iter().any(|(needed, _)| claim.stands_for(needed))
+}
+
 /// Returns the objects without which the Pods of a workload do not start.
 fn needs(workload: &Object) -> BTreeSet<Need> {
     let mut needed = BTreeSet::new();

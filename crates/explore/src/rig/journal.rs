@@ -35,6 +35,8 @@ pub(crate) struct Journal {
     gone: BTreeSet<String>,
     /// The UIDs of objects that were created for deleted owners. Any cache causes them, and they are collected at once.
     stillborn: BTreeSet<String>,
+    /// The warnings about volumes that custom resources have got in the steps that created them.
+    initial_warnings: BTreeSet<(Id, String)>,
     /// The creations and deletions since the last checkpoint.
     recent: Checkpoint,
     /// The changes of compared fields, in order.
@@ -170,6 +172,7 @@ impl Journal {
             new_pods,
             gone,
             stillborn,
+            initial_warnings: BTreeSet::new(),
             recent,
             commits,
             locks,
@@ -184,13 +187,22 @@ impl Journal {
         while let Some(batch) = self.watch.try_next()? {
             for event in batch.events.iter() {
                 if event.key.starts_with("/registry/events/") {
-                    self.recent.volume_warnings.extend(event.value.as_ref().and_then(volume_warning));
+                    event.value.iter().filter_map(volume_warning).for_each(|warning| self.note_warning(warning));
                 } else {
                     self.record(event);
                 }
             }
         }
         Ok(())
+    }
+
+    /// Records a warning about a volume. One that a new resource gets too says nothing about an edit.
+    fn note_warning(&mut self, warning: (Id, String)) {
+        if self.recent.created.iter().any(|new| new.id == warning.0) {
+            self.initial_warnings.insert(warning);
+        } else if !self.initial_warnings.contains(&warning) {
+            self.recent.volume_warnings.insert(warning.0);
+        }
     }
 
     pub fn revision(&self) -> Revision {
@@ -401,13 +413,13 @@ impl Journal {
     }
 }
 
-/// Returns the custom resource of a stored Event, if that is a warning about a volume.
-fn volume_warning(stored: &Bytes) -> Option<Id> {
+/// Returns the custom resource of a stored Event and its text without numbers, if that is a warning about a volume.
+fn volume_warning(stored: &Bytes) -> Option<(Id, String)> {
     let event = parse(stored).filter(|event| event["type"] == "Warning")?;
     let subject = &event["involvedObject"];
     let id = Id::of(&json!({"apiVersion": subject["apiVersion"], "kind": subject["kind"], "metadata": subject}));
-    let is_about_volume = ["reason", "message"].iter().any(|key| mentions_volume(text(&event[key])));
-    (is_about_volume && id.builtin_kind().is_empty()).then_some(id)
+    let words = format!("{} {}", text(&event["reason"]), text(&event["message"])).replace(char::is_numeric, "");
+    (mentions_volume(&words) && id.builtin_kind().is_empty()).then_some((id, words))
 }
 
 fn parse(stored: &Bytes) -> Option<Value> {

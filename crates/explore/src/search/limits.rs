@@ -107,10 +107,15 @@ impl Search<'_> {
         if is_declared && !is_unready {
             self.note_stalled_workloads(&runs[0]);
         }
-        for (action, activity) in reference.sequence.actions.iter().zip(&runs[0].activities[1..]) {
+        let actions = &reference.sequence.actions;
+        for (step, (action, activity)) in (1..).zip(actions.iter().zip(&runs[0].activities[1..])) {
             let applies_resource = matches!(action.step, Step::Apply(_))
                 && action.manifests.iter().any(|manifest| manifest.id.builtin_kind().is_empty());
-            if activity.user_writes.is_empty() && is_replay && action.edit.is_some() {
+            if is_replay
+                && action.edit.is_some()
+                && !has_findings
+                && !inputs::is_effective_edit(actions, step, &runs[0].checkpoints)
+            {
                 self.doubt(
                     Some(Limit::MissingWork),
                     format!("the recorded edit `{action}` no longer changes anything"),

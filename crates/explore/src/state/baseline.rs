@@ -30,7 +30,7 @@ pub(crate) struct Checkpoint {
     pub renewed: Vec<(Id, String)>,
     /// The workloads whose Pods the operator has stopped, and such Pods without a workload.
     pub stopped: BTreeSet<Id>,
-    /// The custom resources that have had a warning Event about a volume, in this step or an earlier one.
+    /// The custom resources that have got a new warning Event about a volume after their creation, in any step so far.
     pub volume_warnings: BTreeSet<Id>,
 }
 
