@@ -1,7 +1,7 @@
 //! The labels with which deployers mark their objects, and the Namespaces that Argo CD labels.
 
 use super::Context;
-use super::argo::cluster_name;
+use super::argo::name_cluster_placeholders;
 use super::fields::{add_metadata, entries, given, nodes};
 use crate::finding::{Finding, Severity};
 use crate::input::place::Fragment;
@@ -66,7 +66,7 @@ pub(super) fn managed_namespace(manifest: &Manifest, application: &Deployer) -> 
     let place = template.iter().chain(&path).fold(manifest.place.clone(), |place, step| place.child(step));
     let mut namespace = Manifest::new(Fragment { value, place });
     namespace.unknowns.inherit(&manifest.unknowns);
-    cluster_name(&mut namespace.unknowns);
+    name_cluster_placeholders(&mut namespace.unknowns);
     namespace.versions.clone_from(&manifest.versions);
     namespace.is_untracked = !is_tracked;
     Some(namespace)

@@ -266,7 +266,7 @@ impl<'a> Declared<'a> {
     /// `object` is that of the manifest, or an Application that it generates.
     fn new(tool: Tool, manifest: &Manifest, object: Value) -> Self {
         let mut unknowns = manifest.unknowns.clone();
-        argo::cluster_name(&mut unknowns);
+        argo::name_cluster_placeholders(&mut unknowns);
         let named =
             given(&object, &["spec", "destination", "name"]).or(given(&object, &["spec", "destination", "server"]));
         let is_remote = |name: &&str| *name != "in-cluster" && !name.contains("://kubernetes.default");

@@ -5,7 +5,7 @@ mod plain;
 mod release;
 mod set;
 
-pub(super) use set::{cluster_name, generate};
+pub(super) use set::{generate, name_cluster_placeholders};
 
 use super::fields::{entries, given, is_true, list, merge, nodes, scalar, text};
 use super::helm::{Location, Owner, Release, RemoteChart};
@@ -89,7 +89,7 @@ pub(super) fn targets(
     for (field, value) in application.sources() {
         let mut owner = Owner::new(manifest, &format!("{spec}.{field}"));
         if is_set {
-            cluster_name(&mut owner.manifest.unknowns);
+            name_cluster_placeholders(&mut owner.manifest.unknowns);
             let name = owner.manifest.unknowns.restore(application.value.name());
             owner.title = format!("Application {name} of {}", owner.title);
         }

@@ -36,7 +36,7 @@ pub(super) fn cluster_parameters(unknowns: &mut Unknowns) -> Value {
 }
 
 /// Makes reports show the name of an unknown cluster, and its other parameters, in place of their placeholders.
-pub(in crate::repository) fn cluster_name(unknowns: &mut Unknowns) {
+pub(in crate::repository) fn name_cluster_placeholders(unknowns: &mut Unknowns) {
     cluster_parameters(unknowns);
 }
 
