@@ -675,22 +675,24 @@ def test_the_labels_that_an_operator_sets_on_pods_are_compared(work: Path) -> No
     expect(derive(work, 1, "labels labels-once", crash), "Deployment default/db lacks ~pods.role=primary")
 
 
-def test_a_webhook_that_ignores_failures_must_be_served(work: Path) -> None:
-    webhook = {"name": "a.example.com", "clientConfig": {"service": {"namespace": "default", "name": "a"}}, "failurePolicy": "Ignore"}
-    webhook |= {"sideEffects": "None", "admissionReviewVersions": ["v1"]}
-    configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "a"}}
+def optional_webhook(work: Path, *rules: dict[str, list[str]]) -> list[str]:
+    """Returns the flags for a webhook that ignores failures."""
+    webhook = {"name": "a.example.com", "clientConfig": {"service": {"namespace": "default", "name": "a"}}, "rules": rules}
+    webhook |= {"failurePolicy": "Ignore", "sideEffects": "None", "admissionReviewVersions": ["v1"]}
+    configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "metadata": {"name": "a"}}
     (work / "webhook.json").write_text(json.dumps(configuration | {"webhooks": [webhook]}))
-    expect(derive(work, 2, "", None, "--webhooks", "--setup=crd.yaml", f"--setup={work}/webhook.json"), "its webhooks were not tested")
+    return ["--webhooks", "--setup=crd.yaml", f"--setup={work}/webhook.json"]
+
+
+def test_a_webhook_that_ignores_failures_must_be_served(work: Path) -> None:
+    expect(derive(work, 2, "", None, *optional_webhook(work)), "its webhooks were not tested")
 
 
 def test_a_webhook_that_ignores_failures_must_answer(work: Path) -> None:
-    webhook = {"name": "a.example.com", "clientConfig": {"service": {"namespace": "default", "name": "a"}}, "failurePolicy": "Ignore"}
-    webhook |= {"sideEffects": "None", "admissionReviewVersions": ["v1"]}
-    webhook |= {"rules": [{"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["CREATE"]}]}
-    configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "metadata": {"name": "a"}}
-    (work / "webhook.json").write_text(json.dumps(configuration | {"webhooks": [webhook]}))
+    rule = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["CREATE"]}
+    flags = optional_webhook(work, rule)
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": {"operator": "./settings.py", "steps": ["small.yaml"]}}))
-    arguments = [f"--replay={work}/replay", "--webhooks", "--setup=crd.yaml", f"--setup={work}/webhook.json"]
+    arguments = [f"--replay={work}/replay", *flags]
     # The handler fails for as long as this file is missing.
     expect(explore(work, 2, *arguments, LABEL_FILE=f"{work}/label").stderr, "every call of the webhook a.example.com has failed")
     (work / "label").write_text("webhook")
