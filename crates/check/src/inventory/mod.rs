@@ -126,12 +126,16 @@ pub(crate) struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// Returns whether it has generated values that outlast a rollout.
+    /// Returns whether it has generated values that are meant to outlast a rollout. A hook of only an installation is,
+    /// although Argo CD runs it in every sync.
     pub fn has_password(&self) -> bool {
         let Entry { manifest, deployer, .. } = *self;
+        let has_event = |event| deployer.may_list(&manifest.value, "helm.sh/hook", event);
+        let is_meant_once = ["pre-install", "post-install"].into_iter().any(has_event)
+            && !["pre-upgrade", "post-upgrade"].into_iter().any(has_event);
         manifest.has_generated_data
             && self.remains(false)
-            && !deployer.deletes_hook(&manifest.value, Operation::Upgrade)
+            && (is_meant_once || !deployer.deletes_hook(&manifest.value, Operation::Upgrade))
     }
 
     /// Returns `Some` if the object stands for a `helm upgrade` that the user runs. A known deployer takes precedence.

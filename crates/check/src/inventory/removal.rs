@@ -1,7 +1,7 @@
 //! The objects that a deployer deletes.
 
 use super::hook::is_helm_hook;
-use super::{Deployer, Entry, Method, Operation, Request, Tool, Update, has_argo_option, has_flux_option};
+use super::{Deployer, Entry, Method, Opaque, Operation, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
 use crate::repository::fields::text;
 use crate::unknown::may_equal;
@@ -92,9 +92,13 @@ impl Deployer {
         self.is_unknown(path) && !self.is_set(path)
     }
 
-    /// Returns whether a change to its source can delete objects, by pruning or by recreating them.
+    /// Returns whether a change to its source can delete objects: by pruning or recreating them, or because an
+    /// ApplicationSet with unknown parameters no longer generates it.
     pub fn may_delete(&self) -> bool {
-        self.prunes() || self.request_for(&Value::Null).update == Update::Force
+        let may_end = self.parent.as_deref().is_some_and(|set| set.opaque.contains(&Opaque::Generator) && set.prunes());
+        self.prunes()
+            || self.request_for(&Value::Null).update == Update::Force
+            || may_end && self.deletes(&Value::Null, Removal::Cascade)
     }
 
     /// Returns whether it records one of its objects, so that it can prune it. Helm does not record the files in `crds`.

@@ -40,14 +40,12 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
     states.into_iter().collect()
 }
 
-/// Returns the digests of the deployers in a file that name a checked path, or a path above or within one.
+/// Returns the digests of the deployers in a file that name a checked path, or a path above or within one. A template
+/// counts as one deployer, and so does each file at the top of its chart, which may have its values.
 fn deployers_of_checked_paths(context: &Context<'_>, path: &Path) -> Vec<String> {
     let is_yaml = files::has_extension(path, &["yaml", "yml"]) && path.is_file();
     let Some(top) = context.sources.work_tree.as_ref().filter(|_| is_yaml) else { return Vec::new() };
     let content = std::fs::read_to_string(path).unwrap_or_default();
-    if !content.contains("fluxcd.io/") && !content.contains("argoproj.io/") {
-        return Vec::new();
-    }
     let overlaps = |written: &str| {
         // A pattern or a template can stand for anything below its literal steps.
         let steps = written.split('/').take_while(|step| !step.contains(['*', '{']));
@@ -60,7 +58,22 @@ fn deployers_of_checked_paths(context: &Context<'_>, path: &Path) -> Vec<String>
         let mut fields = nodes(object, |_, _| false).filter(|(key, _)| ["chart", "path"].contains(key));
         deploying_tool(object).is_some() && fields.any(|(_, value)| value.as_str().is_some_and(overlaps))
     };
-    let manifests = file::output("", content.as_bytes()).unwrap_or_default();
+    let mentions_tool = |text: &str| text.contains("fluxcd.io/") || text.contains("argoproj.io/");
+    let may_name_checked_path = |template: &str| {
+        let values = template.lines().filter_map(|line| line.trim_start_matches([' ', '-']).strip_prefix("path:"));
+        mentions_tool(template) && values.map(|value| value.trim_matches([' ', '"', '\''])).any(overlaps)
+    };
+    if path.with_file_name("Chart.yaml").is_file() {
+        let templates = paths::expand(&path.with_file_name("templates"), "**/*");
+        let is_input = templates.iter().flat_map(std::fs::read_to_string).any(|text| may_name_checked_path(&text));
+        return Vec::from_iter(is_input.then(|| cache::digest(content.as_bytes())));
+    }
+    if !mentions_tool(&content) {
+        return Vec::new();
+    }
+    let Ok(manifests) = file::output("", content.as_bytes()) else {
+        return Vec::from_iter(may_name_checked_path(&content).then(|| cache::digest(content.as_bytes())));
+    };
     let deployers = manifests.iter().map(|manifest| &manifest.value).filter(|object| names_checked_path(object));
     deployers.map(|object| cache::digest(&json::to_vec(object))).collect()
 }

@@ -447,6 +447,15 @@ fn of_files<'a>(
         if is_documentation(path) || deployers.iter().any(|(it, _)| reads(it, path)) {
             continue;
         }
+        let is_in_chart = || path.ancestors().any(|directory| review.has_path(&directory.join("Chart.yaml")));
+        if let Some(Reader { name, site, .. }) = outside.as_ref().filter(|_| state.is_checked && is_in_chart()) {
+            found.push(about_file(
+                state,
+                site,
+                affecting(&format!("a chart that {name} may render with other values"), true),
+            ));
+            continue;
+        }
         if states.iter().any(|state| state.is_read) {
             found.extend(
                 sharing.map(|it| about_file(state, it.site, (Severity::Note, format!("{} may read it too", it.name)))),

@@ -80,3 +80,17 @@ fn any_edit_of_a_chart_that_follows_revisions_is_an_upgrade() {
         expect(&review(&files, &[("chart/values.yaml", "unused: 1")]), "data loss", is_lost);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn argo_cd_replaces_a_key_that_only_an_installation_should_generate() {
+    let application = APPLICATION.replace("path: apps", "path: chart");
+    for (events, is_lost) in [("pre-install", true), ("pre-install,pre-upgrade", false)] {
+        let secret = format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: key, annotations: {{helm.sh/hook: '{events}'}}}}\n\
+            stringData:\n  key: {{{{ randAlphaNum 32 | quote }}}}\n"
+        );
+        let files = [CHART, ("shop.yaml", &application), (TEMPLATE, &secret)];
+        expect(&review(&files, &[("chart/templates/b.yaml", CONFIG_MAP)]), "data loss", is_lost);
+    }
+}

@@ -63,3 +63,28 @@ fn an_outside_deployer_may_depend_on_the_paths_of_the_checked_files() {
         expect(&review(("other/config.yaml", "name: a"), ("other/config.yaml", "name: b")), "may read it", false);
     }
 }
+
+#[test]
+fn an_outside_chart_may_have_the_deployers_of_the_checked_paths() {
+    for (directory, is_reported) in [("apps", true), ("other", false)] {
+        let template = format!(
+            "{{{{- range .Values.apps }}}}\n---\napiVersion: argoproj.io/v1alpha1\nkind: Application\nspec:\n  source:\n    \
+            path: {directory}/{{{{ . }}}}\n{{{{- end }}}}\n"
+        );
+        let common = [CHART, (TEMPLATE, &template), ("apps/db/a.yaml", CLAIM)];
+        let [old, new] =
+            ["apps: [db]", "apps: []"].map(|values| [&common[..], &[("chart/values.yaml", values)]].concat());
+        expect(&compare_path("apps", &old, &new), "declared outside them", is_reported);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_outside_deployer_may_render_a_chart_with_other_values() {
+    for (deployer, is_reported) in [(RELEASE, true), (CONFIG_MAP, false)] {
+        let [old, new] = ["claim", "claimName"]
+            .map(|key| CLAIM.replace("name: data", &format!("name: {{{{ .Values.{key} | default `data` }}}} ")));
+        let [old, new] = [&old, &new].map(|claim| [CHART, ("flux/release.yaml", deployer), (TEMPLATE, claim)]);
+        expect(&compare_path("chart", &old, &new), "may render with other values", is_reported);
+    }
+}

@@ -208,3 +208,19 @@ fn the_parameters_of_a_cluster_differ() {
     let by_address = set.replace("destination: {name: '{{.name}}'", "destination: {server: '{{.server}}'");
     expect(&edit_set(&set, &by_address), r#""severity":"warning""#, false);
 }
+
+#[test]
+fn an_unevaluated_set_deletes_the_application_of_a_renamed_directory() {
+    for (setting, is_reported) in
+        [("goTemplate: true", true), ("goTemplate: true, syncPolicy: {preserveResourcesOnDeletion: true}", false)]
+    {
+        let set = set("{git: {directories: [{path: apps/*}]}}", setting)
+            .replace("name: '{{.name}}'}, spec", "name: '{{slugify .path.basename}}'}, spec")
+            .replace("path: apps}", "path: '{{.path.path}}'}")
+            .replace("{prune: true}", "{}");
+        let [old, new] =
+            ["apps/db/a.yaml", "apps/pg/a.yaml"].map(|file| repository(&[("set.yaml", &set), (file, CLAIM)]));
+        let report = compare(old.path(), new.path());
+        assert_eq!(severities(&report, "can delete objects").contains(&"warning".to_owned()), is_reported, "{report}");
+    }
+}
