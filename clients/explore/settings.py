@@ -63,6 +63,8 @@ def reconcile(database: Json) -> None:
     if "copies-token" in BUGS:
         data["url"] = f"postgres://app:{PROCESS_ID}@db"
         print("connecting to", data["url"], flush=True)
+    if "sets-peer-once" in BUGS and ("peer" in old or (not old and data["replicas"] != "1")):
+        data["peer"] = f"postgres://app:{PROCESS_ID}@peer"
     if "keeps-settings" in BUGS:
         data = old | data
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}

@@ -85,6 +85,12 @@ def test_the_files_of_a_finding_have_no_copy_of_a_secret(work: Path) -> None:
         assert set(re.findall(r"app:(.*?)@db", (work / name).read_text())) == {"***"}, name
 
 
+def test_an_expected_value_has_no_secret_of_any_new_cluster(work: Path) -> None:
+    check_history(work, 1, "token sets-peer-once", "small.yaml", "large.yaml")
+    output = explore(work, 1, f"--replay={work}/replay", "-ojson").stdout
+    assert set(re.findall(r"app:(.*?)@peer", output)) == {"***"}, output
+
+
 def test_a_stale_restart_deletes_a_claim(work: Path) -> None:
     output = replay(work, 1, "trusts-cache", "small.yaml large.yaml", step=2, fault={"type": "stale-restart", "from": 2})
     expect(output, "PersistentVolumeClaim default/db-1 is deleted", "operator: delete persistentvolumeclaims default/db-1")

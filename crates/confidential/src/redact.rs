@@ -2,10 +2,11 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use data_encoding::HEXLOWER;
+use data_encoding::{HEXLOWER, HEXUPPER};
 use object::{Value, json};
 
 use crate::fields::is_secret;
@@ -16,6 +17,8 @@ const MASK: &str = "***";
 const SHORTEST: usize = 6;
 /// The longest value that is split into its lines and fields, in bytes.
 const LONGEST_DOCUMENT: usize = 256 << 10;
+/// The lengths in bytes of the binary values that may be keys.
+const KEY_LENGTHS: RangeInclusive<usize> = SHORTEST..=512;
 
 /// The confidential values that an operation has read.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +49,11 @@ impl Redactor {
     pub fn note_values(&mut self, value: &Value) {
         self.has_read_secret = true;
         for_each_text(value, &mut |text| {
-            let decoded = STANDARD.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+            let decoded = STANDARD.decode(text).ok().map(String::from_utf8).transpose().unwrap_or_else(|binary| {
+                let key = Some(binary.as_bytes()).filter(|bytes| KEY_LENGTHS.contains(&bytes.len()));
+                self.values.extend(key.into_iter().flat_map(hexadecimal));
+                None
+            });
             for text in [Some(text), decoded.as_deref()].into_iter().flatten() {
                 self.insert(text);
                 if text.len() <= LONGEST_DOCUMENT {
@@ -56,6 +63,13 @@ impl Redactor {
                 }
             }
         });
+    }
+
+    /// Notes the values that another operation has read.
+    #[doc(hidden)]
+    pub fn include(&mut self, other: &Redactor) {
+        self.values.extend(other.values.iter().cloned());
+        self.has_read_secret |= other.has_read_secret;
     }
 
     fn insert(&mut self, text: &str) {
@@ -106,8 +120,12 @@ fn encodings(value: &str) -> BTreeSet<String> {
         let own = &encoded[(offset * 8).div_ceil(6)..(offset + value.len()) * 8 / 6];
         forms.extend([own.to_owned(), own.replace('+', "-").replace('/', "_")]);
     }
-    forms.insert(HEXLOWER.encode(value.as_bytes()));
+    forms.extend(hexadecimal(value.as_bytes()));
     forms
+}
+
+fn hexadecimal(bytes: &[u8]) -> [String; 2] {
+    [HEXLOWER.encode(bytes), HEXUPPER.encode(bytes)]
 }
 
 /// Masks a value as a URL or a string literal quotes it, even repeatedly. Libraries differ in what they escape.
@@ -211,6 +229,16 @@ mod tests {
                 let (start, end) = redacted.split_once(MASK).unwrap();
                 assert!(start.len() <= user.len() * 2 && end.len() <= 7, "{redacted}");
             }
+        }
+    }
+
+    #[test]
+    fn a_text_or_a_binary_key_is_removed_in_hexadecimal() {
+        for key in [&b"Xk93mQ7zLp"[..], b"\xff\x00\xfe\x01\xab\xcd\xef"] {
+            let (mut redactor, mut other) = (Redactor::default(), Redactor::default());
+            other.note_values(&STANDARD.encode(key).into());
+            redactor.include(&other);
+            assert_eq!(redactor.redact(&hexadecimal(key).join(" ")), "*** ***");
         }
     }
 

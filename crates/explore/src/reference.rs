@@ -8,6 +8,7 @@ use crate::run::{Guide, Runner};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Symptom, is_within, text};
 use crate::{Error, inputs};
+use confidential::Redactor;
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
@@ -158,10 +159,17 @@ pub(crate) fn guide(runs: &[Recording], alternative: Option<&Recording>) -> Guid
         baseline: Baseline::new(&checkpoints, alternative.map(|run| run.checkpoints.as_slice())),
         last_step: runs[0].checkpoints.len().saturating_sub(1),
         halted: BTreeMap::new(),
-        secrets: runs[0].secrets.clone(),
+        secrets: secrets(runs),
         activities: runs[0].activities.clone(),
         longest_pause: runs.iter().map(|run| run.longest_pause).max().unwrap_or_default(),
     }
+}
+
+/// Returns the values of the Secrets in all of some runs. Any of them can supply the expected value of a difference.
+pub(crate) fn secrets(runs: &[Recording]) -> Redactor {
+    let mut secrets = Redactor::default();
+    runs.iter().for_each(|run| secrets.include(&run.secrets));
+    secrets
 }
 
 /// Returns the number of children of each kind that every run has.

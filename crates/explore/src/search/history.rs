@@ -86,7 +86,7 @@ impl<'a> History<'a> {
             let actions = &given.sequence.actions[..step];
             if !inputs::has_history(actions) {
                 let states = runs.iter().map(|run| reference::with_past_jobs(run, step, |_| true)).collect();
-                let known = Fresh { states, secrets: runs[0].secrets.clone(), failure: None };
+                let known = Fresh { states, secrets: reference::secrets(&runs), failure: None };
                 fresh.insert(inputs::key(actions), Arc::new(Mutex::new(known)));
             }
         }
@@ -169,7 +169,7 @@ impl<'a> History<'a> {
             let sample = self.run(&steps)?;
             if sample.symptoms.is_empty() && self.works(&sample) {
                 fresh.states.push(reference::with_past_jobs(&sample, steps.len(), |_| true));
-                fresh.secrets = sample.secrets;
+                fresh.secrets.include(&sample.secrets);
                 if let Some(baseline) = fresh.baseline() {
                     self.search.note_races(&baseline, &format!(" after `{}`", Sequence::describe(&steps)));
                 }
