@@ -21,6 +21,7 @@ DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
 LOST_LEASE = "failed to renew lease default/operator: context deadline exceeded"
 PROCESS_ID = os.urandom(8).hex()
+FIXED_TOKEN = "Xk93mQ7zLp"
 
 reconciled: dict[str, int] = {}
 
@@ -63,6 +64,8 @@ def reconcile(database: Json) -> None:
     if "copies-token" in BUGS:
         data["url"] = f"postgres://app:{PROCESS_ID}@db"
         print("connecting to", data["url"], flush=True)
+    if "indexes-token" in BUGS and ("index" in old or not old and data["replicas"] == "1"):
+        data |= {"index": "tokens", FIXED_TOKEN: "admin"}
     if "sets-peer-once" in BUGS and ("peer" in old or (not old and data["replicas"] != "1")):
         data["peer"] = f"postgres://app:{PROCESS_ID}@peer"
     if "keeps-settings" in BUGS:
@@ -198,7 +201,7 @@ def main() -> None:
     if "STANCHION_WEBHOOK_PORT" in os.environ:
         serve_webhook()
     if "token" in BUGS:
-        token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID}}
+        token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID, "fixed": FIXED_TOKEN}}
         send("POST", SECRETS, token, tolerated=409)
         send("PUT", f"{SECRETS}/token", token)
     if "loses-lease" in BUGS and Path(os.environ["LEASE_LOSSES"]).read_text():

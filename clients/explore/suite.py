@@ -91,6 +91,13 @@ def test_an_expected_value_has_no_secret_of_any_new_cluster(work: Path) -> None:
     assert set(re.findall(r"app:(.*?)@peer", output)) == {"***"}, output
 
 
+def test_a_map_key_has_no_password(work: Path) -> None:
+    check_history(work, 1, "token indexes-token", "small.yaml", "large.yaml")
+    output = explore(work, 1, f"--replay={work}/replay", "-ojson").stdout
+    expect(output, "data.***")
+    assert "Xk93mQ7zLp" not in output + (work / "1.html").read_text(), output
+
+
 def test_a_stale_restart_deletes_a_claim(work: Path) -> None:
     output = replay(work, 1, "trusts-cache", "small.yaml large.yaml", step=2, fault={"type": "stale-restart", "from": 2})
     expect(output, "PersistentVolumeClaim default/db-1 is deleted", "operator: delete persistentvolumeclaims default/db-1")

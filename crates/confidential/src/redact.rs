@@ -155,11 +155,18 @@ fn after_character(text: &str, character: char) -> Option<&str> {
     let unquoted = text.trim_start_matches('\\');
     let in_url =
         character.encode_utf8(&mut [0; 4]).bytes().try_fold(text, |rest, byte| after_code(rest, '%', 2, byte.into()));
-    in_url.or_else(|| after_code(unquoted, 'u', 4, character.into())).or_else(|| match character {
+    let after_byte = |rest, byte: u8| after_code(str::trim_start_matches(rest, '\\'), 'x', 2, byte.into());
+    let in_bytes = character.encode_utf8(&mut [0; 4]).bytes().try_fold(text, after_byte);
+    let after_unit = |rest, unit: &u16| after_code(str::trim_start_matches(rest, '\\'), 'u', 4, (*unit).into());
+    let in_json = character.encode_utf16(&mut [0; 2]).iter().try_fold(text, after_unit);
+    let by_number = after_code(unquoted, 'x', 2, character.into()).or(after_code(unquoted, 'U', 8, character.into()));
+    in_url.or(in_bytes).or(in_json).or(by_number).or_else(|| match character {
         // Each further quotation doubles the backslashes.
         '\\' => Some(unquoted),
         ' ' => text.strip_prefix([' ', '+']),
         '\n' => text.strip_prefix('\n').or(unquoted.strip_prefix('n')),
+        '\t' => text.strip_prefix('\t').or(unquoted.strip_prefix('t')),
+        '\r' => text.strip_prefix('\r').or(unquoted.strip_prefix('r')),
         _ => unquoted.strip_prefix(character),
     })
 }
@@ -213,6 +220,15 @@ mod tests {
             ("app is public", "app is public"),
         ] {
             assert_eq!(redactor.redact(message), expected);
+        }
+    }
+
+    #[test]
+    fn a_value_is_removed_in_the_literals_of_other_languages() {
+        let mut redactor = Redactor::default();
+        redactor.note_values(&"pä\tss😀1".into());
+        for form in [r"p\xc3\xa4\tss\xf0\x9f\x98\x801", r"p\xe4\tss\U0001f6001", r"p\u00e4\tss\ud83d\ude001"] {
+            assert_eq!(redactor.redact(&format!("b'{form}'")), "b'***'");
         }
     }
 

@@ -4,7 +4,7 @@ use crate::evidence::problems;
 use crate::recording::Recording;
 use crate::rig::{Line, ReconcilerError, Rejection, Topic, last_lines, service_account};
 use crate::run::Runner;
-use crate::state::{Id, Symptom};
+use crate::state::{Id, Symptom, mask_paths};
 use crate::{Error, Replay};
 use confidential::Redactor;
 use http::StatusCode;
@@ -128,6 +128,7 @@ fn mask_record(line: &str, secrets: &Redactor) -> String {
             Value::String(text) if matches!(key, "old" | "new" | "message" | "warnings") => {
                 *text = secrets.redact(&without_cut_string(text, secrets))
             }
+            Value::String(text) if matches!(key, "path" | "pruned") => *text = mask_paths(secrets, text),
             _ => {}
         }
     }

@@ -15,7 +15,7 @@ use crate::rig::{
     User, Watches,
 };
 use crate::scenario::{Action, Scenario, Step};
-use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom};
+use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom, mask_paths};
 use crate::{Checks, Error, Timing, inputs};
 use confidential::Redactor;
 use parking_lot::Mutex;
@@ -189,12 +189,14 @@ impl Runner<'_> {
                 run.activities.push(std::mem::take(&mut state.activity));
             }
             let unresolved = state.rejections.unresolved(self.rules.strictness);
+            let mut history = state.journal.history();
+            history.iter_mut().for_each(|line| line.text = mask_paths(&state.journal.secrets, &line.text));
             Ok(Recording {
                 directory,
                 setup: run.setup,
                 checkpoints: run.checkpoints,
                 activities: run.activities,
-                history: state.journal.history(),
+                history,
                 longest_pause: run.clock.longest_pause,
                 is_injected,
                 unserved_webhooks,

@@ -241,7 +241,7 @@ fn read(path: &Path, manifests: &mut Vec<Manifest>) -> Result<(), Error> {
 
 /// Parses the manifests in a YAML stream. `path` is its source, for errors.
 pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, Error> {
-    let documents = object::yaml::parse_all(bytes).map_err(|error| Error::input(path, error))?;
+    let documents = parse_yaml(path, bytes)?;
     let mut manifests = Vec::new();
     for (document, line) in documents.into_iter().filter(|(document, _)| !document.is_null()) {
         let is_list = document.str_at(&["kind"]).is_some_and(|kind| kind.ends_with("List"));
@@ -307,7 +307,18 @@ pub(crate) fn entries(directory: &Path) -> Result<Option<Vec<PathBuf>>, Error> {
 
 fn documents(file: &Path) -> Result<Vec<(Value, usize)>, Error> {
     let bytes = std::fs::read(file).map_err(|error| Error::input(file, error))?;
-    object::yaml::parse_all(&bytes).map_err(|error| Error::input(file, error))
+    parse_yaml(file, &bytes)
+}
+
+/// Parses a YAML stream. An error locates the value that the parser quotes instead, because it may be a password.
+fn parse_yaml(path: &Path, bytes: &[u8]) -> Result<Vec<(Value, usize)>, Error> {
+    object::yaml::parse_all(bytes).map_err(|error| {
+        let alias = error.split_once("unknown anchor '").and_then(|(_, rest)| rest.rsplit_once('\''));
+        let Some((name, _)) = alias else { return Error::input(path, error) };
+        let alias = format!("*{name}");
+        let line = String::from_utf8_lossy(bytes).lines().position(|line| line.contains(&alias)).unwrap_or(0) + 1;
+        Error::input(path, format!("yaml: line {line}: unknown anchor; quote a value that starts with *"))
+    })
 }
 
 /// A list of steps. They are numbered from 1, and step 0 is the start of the operator.
@@ -471,6 +482,12 @@ mod tests {
         for (index, is_kept, expected) in [(0, true, "b c a"), (0, true, "c a b"), (1, false, "c b"), (0, false, "b")] {
             assert_eq!((sequence.postpone(index), sequence.to_string().as_str()), (is_kept, expected));
         }
+    }
+
+    #[test]
+    fn an_error_does_not_quote_a_password() {
+        let error = parse_yaml(Path::new("a.yaml"), b"stringData:\n  password: *hunter2").unwrap_err().to_string();
+        assert!(error.contains("line 2") && !error.contains("hunter2"), "{error}");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Collects the confidential parts of a Secret, which an operator may copy to its log or to other objects.
 
-use crate::state::text;
+use crate::state::{may_be_password, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use confidential::Redactor;
@@ -58,16 +58,6 @@ fn parts(line: &str) -> Vec<&str> {
     let stretches =
         starts.enumerate().flat_map(|(index, start)| ends[index..].iter().take(span).map(move |end| start..*end));
     stretches.filter(|range| LENGTHS.contains(&range.len())).map(|range| &line[range]).collect()
-}
-
-/// Returns whether a text mixes kinds of characters as a generated value does, and is neither an address nor a path.
-fn may_be_password(text: &str) -> bool {
-    let has = |class: fn(&u8) -> bool| text.as_bytes().iter().any(class);
-    let is_plain =
-        text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"./:_- =".contains(&byte));
-    let is_address = is_plain && text.contains(['.', '/', ' ', ':']);
-    let is_mixed = has(u8::is_ascii_digit) || (has(u8::is_ascii_uppercase) && has(u8::is_ascii_lowercase));
-    !is_address && (is_mixed || !is_plain || (text.len() >= 16 && !text.contains(['_', '-'])))
 }
 
 #[cfg(test)]

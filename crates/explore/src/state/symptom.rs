@@ -1,7 +1,7 @@
 //! The ways in which a run can differ from its references.
 
 use super::view::shown;
-use super::{Id, is_within};
+use super::{Id, is_within, mask_paths};
 use confidential::Redactor;
 use serde::Serialize;
 use serde_json::Value;
@@ -117,6 +117,13 @@ impl Symptom {
 
     /// Removes the values that were copied from Secrets.
     pub(crate) fn redact(&mut self, secrets: &Redactor) {
+        if let Symptom::Regenerated { field: path, .. }
+        | Symptom::Mismatch { field: path, .. }
+        | Symptom::Field { field: path, .. }
+        | Symptom::Unsettled { change: path } = self
+        {
+            *path = mask_paths(secrets, path);
+        }
         let texts = match self {
             Symptom::Field { actual, expected, .. } => [actual.as_mut(), expected.as_mut()],
             Symptom::StepFailed { message, .. } => [Some(message), None],
