@@ -1,4 +1,4 @@
-//! Recognizes credentials by their names, for the findings that quote an input.
+//! Recognizes credentials by their names.
 
 use crate::input::origin::{Origin, scalar_text};
 use crate::inventory::Entry;
@@ -45,27 +45,45 @@ pub(crate) fn of_inputs<'a>(deployed: impl Iterator<Item = &'a Entry<'a>>) -> Va
     }
     let mut seen = HashSet::new();
     inputs.retain(|input| seen.insert(std::ptr::from_ref(*input)));
+    let values = inputs.into_iter().flat_map(|input| named_values(input, |_, _| false));
+    let found = values.filter(|(name, text)| is_traced(name, text)).map(|(_, text)| Value::from(text));
+    secret_of(Vec::from_iter(found).into())
+}
+
+/// Returns the credentials that an object has outside its metadata, such as in an environment variable or an argument.
+pub(crate) fn in_object(object: &Value) -> Vec<(String, String)> {
+    let mut found = named_values(object, |key, _| key == "metadata");
+    found.retain(|(name, _)| is_credential(name) && !is_reference(name));
+    found
+}
+
+/// Returns each scalar with its name, and the assignments within it.
+fn named_values(root: &Value, skips: fn(&str, &Value) -> bool) -> Vec<(String, String)> {
     let mut found = Vec::new();
-    for (key, node) in inputs.into_iter().flat_map(|input| nodes(input, |_, _| false)) {
+    for (key, node) in nodes(root, skips) {
         let Some(text) = scalar_text(node.get("value").unwrap_or(node)) else { continue };
         let key = node.str_at(&["name"]).unwrap_or(key);
         for (key, text) in text.lines().filter_map(|line| line.split_once([':', '='])).chain([(key, &*text)]) {
-            let text = text.trim_matches([' ', '"', '\'', ',']);
-            if is_traced(key, text) {
-                found.push(Value::from(text));
-            }
+            found.push((key.to_owned(), text.trim_matches([' ', '"', '\'', ',']).to_owned()));
         }
     }
-    secret_of(found.into())
+    found
+}
+
+fn letters(name: &str) -> String {
+    name.to_lowercase().replace(is_separator, "")
+}
+
+fn is_reference(name: &str) -> bool {
+    let letters = letters(name);
+    letters.contains("existing") || letters.ends_with("name") || letters.ends_with("url")
 }
 
 /// Returns whether the copies of an input are masked. That hides every text that overlaps it, so it must not be a mere
 /// reference or setting, as in `existingSecret`, `tokenUrl` and `passwordKey: password`.
 fn is_traced(name: &str, value: &str) -> bool {
-    let letters = name.to_lowercase().replace(is_separator, "");
-    let is_reference = letters.contains("existing") || letters.ends_with("name") || letters.ends_with("url");
     let may_be_random = value.len() >= 8 && value.contains(|character: char| character.is_ascii_digit());
-    !is_reference && (has_ending(&letters) || may_be_random && is_credential(name))
+    !is_reference(name) && (has_ending(&letters(name)) || may_be_random && is_credential(name))
 }
 
 #[cfg(test)]

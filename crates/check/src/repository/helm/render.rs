@@ -6,6 +6,7 @@ use super::{
     Location, Release, Values, actions, capabilities, contents, failure, locate, lookup, record, remote, revision,
 };
 use crate::coverage::Gap;
+use crate::credentials;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, file, files, qualified_name};
 use crate::inventory::phase::Phase;
@@ -76,7 +77,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         // This flag has no effect on the objects, but keeps the cache from returning the first rendering.
         let flags = [&release.flags[..], &["--description=again".to_owned()]].concat();
         let later = Rendering { is_later: true, ..Rendering::new(context, release, version, &flags) };
-        let again = (is_random && build.manifests.iter().any(may_hold_password))
+        let again = (is_random && build.manifests.iter().any(|manifest| !passwords(manifest).is_empty()))
             .then(|| variant(later, "again", Opaque::Upgrade, &mut build));
         let installed = again.flatten().map_or_else(|| build.manifests.clone(), |again| again.manifests);
         let reads_cluster = build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup);
@@ -174,21 +175,26 @@ fn compare_versions(context: &Context<'_>, release: &Release, assumed: Version, 
     }
 }
 
-/// Returns whether an object is a ConfigMap, or a Secret other than a certificate, which can be issued again.
-fn may_hold_password(manifest: &Manifest) -> bool {
-    ["ConfigMap", "Secret"].contains(&manifest.kind()) && manifest.value.str_at(&["type"]) != Some("kubernetes.io/tls")
+/// Returns the values of an object that may be passwords, with their names. A certificate can be issued again.
+fn passwords(manifest: &Manifest) -> Vec<(String, String)> {
+    match manifest.kind() {
+        "Secret" if manifest.value.str_at(&["type"]) == Some("kubernetes.io/tls") => Vec::new(),
+        "ConfigMap" | "Secret" => {
+            let stored = lookup::stored(&manifest.value);
+            entries(&stored, &["data"]).map(|(key, value)| (key.to_owned(), object::json::to_string(value))).collect()
+        }
+        "CustomResourceDefinition" => Vec::new(),
+        _ => credentials::in_object(&manifest.value),
+    }
 }
 
-/// Returns whether such an object lacks a value that it has in another rendering.
-fn has_other_values(secret: &Manifest, others: &[Manifest]) -> bool {
-    if !may_hold_password(secret) {
-        return false;
-    }
-    let Some(other) = others.iter().find(|other| other.qualified_name() == secret.qualified_name()) else {
-        return false;
-    };
-    let [own, other] = [secret, other].map(|manifest| lookup::stored(&manifest.value));
-    entries(&other, &["data"]).any(|(key, value)| own.at(&["data", key]) != Some(value))
+/// Returns whether an object lacks a password that it has in another rendering.
+fn has_other_values(manifest: &Manifest, others: &[Manifest]) -> bool {
+    let other = others.iter().find(|other| other.qualified_name() == manifest.qualified_name());
+    other.filter(|other| other.value != manifest.value).is_some_and(|other| {
+        let own = passwords(manifest);
+        passwords(other).iter().any(|password| !own.contains(password))
+    })
 }
 
 /// Marks the objects that end with their revision. For a review, it also adds those that differ in the next one.

@@ -95,12 +95,21 @@ fn helm_reads_the_annotations_of_a_list() {
 fn an_upgrade_replaces_generated_values_and_dated_names() {
     let date = "{{ now | date `20060102` }}";
     let settings = PASSWORD.replace("Secret", "ConfigMap").replace("stringData", "data");
+    let pod = |fields| {
+        format!(
+            "apiVersion: v1\nkind: Pod\nmetadata: {{name: a}}\nspec:\n  containers: [{{name: a, image: a, {fields}}}]"
+        )
+    };
     for (template, is_lost) in [
         (CLAIM.replace("name: data", &format!("name: 'data-{date}'")), true),
         (annotated(CLAIM, &format!("rendered: '{date}'")), false),
         (PASSWORD.replace("randAlpha 32", "dateInZone `2006` now `UTC`"), true),
         (annotated(PASSWORD, "revision: '{{ .Release.Revision }}'"), true),
         (settings, true),
+        (pod("env: [{name: ENCRYPTION_KEY, value: {{ randAlpha 32 }} }]"), true),
+        (pod("args: ['--admin-password={{ randAlpha 32 }}']"), true),
+        (pod("env: [{name: ROLL_ME, value: {{ randAlpha 32 }} }]"), false),
+        (annotated(&pod("args: []"), "checksum/secret: {{ randAlpha 32 }} "), false),
     ] {
         expect(&review_chart(&template, &[(OWN, &format!("{RELEASE}  values: {{a: b}}"))]), "data loss", is_lost);
         expect(&review_chart(&template, &[]), "data loss", false);
