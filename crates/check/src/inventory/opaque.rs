@@ -101,6 +101,8 @@ pub(crate) struct FileState {
     pub is_checked: bool,
     /// Whether a build that is deployed has read it.
     pub is_read: bool,
-    /// If it is neither checked nor read, the digests of its deployers that name a checked path.
+    /// If it is neither validated nor read, the digests of its deployers that name a checked path.
     pub deployers: Vec<String>,
+    /// Whether it is neither validated nor read, but may be an input of such a deployer.
+    pub configures_deployer: bool,
 }

@@ -17,6 +17,7 @@ mod interim;
 mod kustomize;
 mod marks;
 mod other_tools;
+mod outside;
 mod paths;
 mod plan;
 mod process;

@@ -41,7 +41,7 @@ impl<'a> Review<'a> {
 
     /// Returns a file outside the checked paths with a deployer that names one of them.
     pub(super) fn outside_deployer(&self) -> Option<&'a FileState> {
-        self.files.values().find(|file| !file.deployers.is_empty())
+        self.files.values().find(|file| !file.is_checked && !file.deployers.is_empty())
     }
 
     /// Returns whether `new` is the removed root of an object under another path, rather than another environment. Its

@@ -439,7 +439,11 @@ fn of_files<'a>(
         // The deployer of a root and the publisher of an artifact are unknown, and both can obey these rules.
         let subject = match files::name(path) {
             ".sourceignore" => Some("the files of each source that has it"),
-            _ => is_redeclared.then_some("a deployer of the checked paths that is declared outside them"),
+            _ if is_redeclared => Some("a deployer of the checked paths that is declared outside them"),
+            _ if states.iter().any(|state| state.configures_deployer) => {
+                Some("a possible input of a deployer of the checked paths that is declared outside them")
+            }
+            _ => None,
         };
         if let Some((subject, old)) = subject.zip(review.old.entries.first()) {
             found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));

@@ -10,11 +10,16 @@ fn review_path(path: &str, files: &Files, edits: &Files) -> String {
 }
 
 fn compare_path(path: &str, old: &Files, new: &Files) -> String {
+    compare_excluding(path, &[], old, new)
+}
+
+fn compare_excluding(path: &str, excluded: &[&str], old: &Files, new: &Files) -> String {
     let copies = [repository(old), repository(new)];
     compare_sources(copies.each_ref().map(|copy| {
         let top = copy.path().canonicalize().unwrap();
         assert!(Command::new("git").args(["init", "--quiet"]).current_dir(&top).status().unwrap().success());
-        Sources { work_tree: Some(top.clone()), ..sources(&top.join(path)) }
+        let exclude = excluded.iter().map(|pattern| pattern.parse().unwrap()).collect();
+        Sources { exclude, work_tree: Some(top.clone()), ..sources(&top.join(path)) }
     }))
 }
 
@@ -86,5 +91,46 @@ fn an_outside_deployer_may_render_a_chart_with_other_values() {
             .map(|key| CLAIM.replace("name: data", &format!("name: {{{{ .Values.{key} | default `data` }}}} ")));
         let [old, new] = [&old, &new].map(|claim| [CHART, ("flux/release.yaml", deployer), (TEMPLATE, claim)]);
         expect(&compare_path("chart", &old, &new), "may render with other values", is_reported);
+    }
+}
+
+#[test]
+fn an_exclusion_does_not_hide_the_removal_of_a_deployer() {
+    for path in ["apps", "."] {
+        for (deployer, is_reported) in [(APPLICATION, true), (CONFIG_MAP, false)] {
+            let old = [("apps/a.yaml", CLAIM), ("argo/shop.yaml", deployer)];
+            expect(&compare_excluding(path, &["argo"], &old, &old[..1]), "declared outside them", is_reported);
+            expect(&compare_excluding(path, &["argo"], &old, &old), "declared outside them", false);
+        }
+    }
+}
+
+#[test]
+fn the_inputs_of_an_outside_deployer_are_not_compared() {
+    let plain = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: a}\nspec:\n  \
+        path: ./apps\n  sourceRef: {kind: GitRepository, name: git}\n";
+    let substituting = format!("{plain}  postBuild: {{substituteFrom: [{{kind: ConfigMap, name: settings}}]}}\n");
+    let parent = plain.replace("./apps", "./flux");
+    let unrelated = plain.replace("./apps", "./other");
+    let source = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\nmetadata: {name: git}\n";
+    let generator = "configMapGenerator:\n- name: settings\n";
+    for (deployer, file, content, is_reported) in [
+        (&*substituting, "other/a.yaml", CONFIG_MAP, true),
+        (&substituting, "other/a.yaml", &CONFIG_MAP.replace("settings", "other"), false),
+        (&substituting, "other/a.yaml", CLAIM, false),
+        (&substituting, "other/cluster.env", "A=b", true),
+        (&substituting, "other/kustomization.yaml", generator, true),
+        (plain, "other/a.yaml", CONFIG_MAP, false),
+        (plain, "other/values.yaml", "a: b", false),
+        (plain, "other/a.yaml", source, true),
+        (plain, "other/a.yaml", &parent, true),
+        (plain, "other/a.yaml", &unrelated, false),
+        (plain, "flux/kustomization.yaml", "resources: [apps.yaml]", true),
+        (plain, "other/kustomization.yaml", "resources:\n- ../flux", true),
+        (plain, "other/kustomization.yaml", "resources: [a.yaml]", false),
+    ] {
+        let old = [("apps/a.yaml", CLAIM), ("flux/apps.yaml", deployer), (file, content)];
+        let report = compare_path("apps", &old, &old[..2]);
+        assert_eq!(report.contains("a possible input"), is_reported, "{file}: {content}\n{report}");
     }
 }
