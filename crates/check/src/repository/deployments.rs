@@ -2,6 +2,7 @@
 //!
 //! A parent can patch the deployers that it applies, so each one is taken from its parent's output.
 
+use super::fields::drop_nulls;
 use super::flux::{self, Installation, Kustomization, Unset};
 use super::references::References;
 use super::sources::{Declared, Source, Written, tool_of};
@@ -9,9 +10,10 @@ use super::{Build, Context, paths};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
-use crate::inventory::{Deployer, Tool};
+use crate::inventory::{Deployer, Method, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
+use std::borrow::Cow;
 use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -81,7 +83,12 @@ impl<'a> Deployments<'a> {
     /// Returns the declaration of a deploying object.
     pub fn read(&self, manifest: &Manifest, tool: Tool) -> Declared<'a> {
         let references = if tool == Tool::Helm { &self.applied } else { &self.declared };
-        Declared::of(self.context, self.files, references, manifest, tool)
+        let mut stored = Cow::Borrowed(manifest);
+        // Client-side apply takes a null as a request to remove the field, so a chart's default applies again.
+        if manifest.deployers.first().is_some_and(|parent| parent.request(manifest).method == Method::ClientSide) {
+            drop_nulls(&mut stored.to_mut().value);
+        }
+        Declared::of(self.context, self.files, references, &stored, tool)
     }
 
     /// Returns the files that the builds have read.

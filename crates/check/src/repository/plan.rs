@@ -227,6 +227,10 @@ impl<'a> Planner<'a> {
                 // Its label has the version of the local kustomize, which need not be a valid value.
                 "buildmetadata" => false,
                 "helmcharts" => retain(value, &place, |chart, at| {
+                    let files = list(chart, &["additionalValuesFiles"]).iter().chain(chart.get("valuesFile"));
+                    let mut local = files.filter_map(Value::as_str).filter(|name| !name.contains("://"));
+                    let is_outside = local.any(|name| !paths::clean(&directory.join(name)).starts_with(directory));
+                    self.plan.unrestricted.extend(is_outside.then(|| at.clone()));
                     let entry = Fragment { value: chart.clone(), place: at.clone() };
                     let (directory, home, namespace) = (directory.to_owned(), home.clone(), namespace.clone());
                     self.plan.charts.push(Inflation { directory, home, namespace, entry });

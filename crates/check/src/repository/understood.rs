@@ -5,6 +5,7 @@
 
 use super::fields::{entries, list, spec_of};
 use crate::field;
+use crate::unknown::has_placeholder;
 use object::Value;
 
 /// The type of a field whose effect depends on the cluster, such as an identity or a key. No edit of it can be compared.
@@ -12,24 +13,32 @@ const LIVE: &str = "Live";
 /// The type of a field that holds changes back. Removing it applies those of earlier revisions, which are unknown.
 const HOLD: &str = "Hold";
 
+/// The types without fields of their own that are tested for, because a repository seldom has the CRDs of its deployers.
+const TEXT: &str = "Text";
+const FLAG: &str = "Flag";
+const ITEMS: &str = "Items";
+
 /// The fields of each type. A kind stands for its `spec`, and a type can have several rows. With `field:Type`, the value
 /// or each of its items is looked up in turn. Any other field can have any content.
 const FIELDS: &[(&str, &str)] = &[
     // Argo CD: pkg/apis/application/v1alpha1.
     ("Application", "source:Source sources:Source sourceHydrator:Hydrator destination:Destination"),
     ("Application", "syncPolicy:SyncPolicy project:Live ignoreDifferences:Hold info revisionHistoryLimit"),
-    ("Destination", "name namespace server"),
-    ("SyncPolicy", "automated:Automated syncOptions retry managedNamespaceMetadata:Metadata"),
+    ("Destination", "name:Text namespace:Text server:Text"),
+    ("SyncPolicy", "automated:Automated syncOptions:Items retry managedNamespaceMetadata:Metadata"),
     ("Metadata", "labels annotations"),
-    ("Automated", "allowEmpty enabled prune selfHeal"),
+    ("Automated", "allowEmpty:Flag enabled:Flag prune:Flag selfHeal:Flag"),
     ("Hydrator", "drySource:Source syncSource:Live hydrateTo:Live"),
-    ("Source", "repoURL path targetRevision chart ref name plugin helm:Helm kustomize:Kustomize directory:Directory"),
-    ("Helm", "valueFiles ignoreMissingValueFiles values valuesObject parameters fileParameters releaseName namespace"),
-    ("Helm", "kubeVersion apiVersions skipCrds skipTests skipSchemaValidation passCredentials version"),
-    ("Kustomize", "namePrefix nameSuffix namespace images replicas patches components ignoreMissingComponents"),
-    ("Kustomize", "commonLabels forceCommonLabels labelWithoutSelector labelIncludeTemplates"),
-    ("Kustomize", "commonAnnotations forceCommonAnnotations commonAnnotationsEnvsubst"),
-    ("Directory", "recurse include exclude jsonnet"),
+    ("Source", "repoURL:Text path:Text targetRevision:Text chart:Text ref:Text name:Text plugin"),
+    ("Source", "helm:Helm kustomize:Kustomize directory:Directory"),
+    ("Helm", "valueFiles:Items ignoreMissingValueFiles:Flag values:Text valuesObject parameters:Items"),
+    ("Helm", "fileParameters:Items releaseName:Text namespace:Text kubeVersion:Text apiVersions:Items"),
+    ("Helm", "skipCrds:Flag skipTests:Flag skipSchemaValidation:Flag passCredentials:Flag version:Text"),
+    ("Kustomize", "namePrefix:Text nameSuffix:Text namespace:Text images:Items replicas:Items patches:Items"),
+    ("Kustomize", "components:Items ignoreMissingComponents:Flag commonLabels forceCommonLabels:Flag"),
+    ("Kustomize", "labelWithoutSelector:Flag labelIncludeTemplates:Flag"),
+    ("Kustomize", "commonAnnotations forceCommonAnnotations:Flag commonAnnotationsEnvsubst:Flag"),
+    ("Directory", "recurse:Flag include:Text exclude:Text jsonnet"),
     // Each generated Application is looked up by itself, which covers the templates.
     ("ApplicationSet", "generators:Generator template templatePatch goTemplate goTemplateOptions applyNestedSelectors"),
     ("ApplicationSet", "syncPolicy:SetPolicy strategy preservedFields:Hold ignoreApplicationDifferences:Hold"),
@@ -44,19 +53,23 @@ const FIELDS: &[(&str, &str)] = &[
     ("Matrix", "generators:Generator template"),
     ("Merge", "generators:Generator mergeKeys template"),
     // An entry of kustomize's `helmCharts`: api/types/helmchartargs.go.
-    ("Inflation", "name version repo releaseName namespace valuesFile valuesInline valuesMerge additionalValuesFiles"),
-    ("Inflation", "includeCRDs skipHooks skipTests apiVersions debug"),
+    ("Inflation", "name:Text version:Text repo:Text releaseName:Text namespace:Text"),
+    ("Inflation", "valuesFile:Text valuesInline valuesMerge:Text additionalValuesFiles:Items"),
+    ("Inflation", "includeCRDs:Flag skipHooks:Flag skipTests:Flag apiVersions:Items debug:Flag"),
     // Flux: the api directories of kustomize-controller, helm-controller and source-controller.
-    ("Kustomization", "sourceRef path prune deletionPolicy force suspend:Hold kubeConfig:KubeConfig decryption:Live"),
-    ("Kustomization", "targetNamespace namePrefix nameSuffix patches images components ignoreMissingComponents"),
-    ("Kustomization", "commonMetadata buildMetadata postBuild:PostBuild dependsOn serviceAccountName:Live ignore:Hold"),
-    ("Kustomization", "interval retryInterval timeout wait healthChecks healthCheckExprs validation"),
+    ("Kustomization", "sourceRef path:Text prune:Flag deletionPolicy:Text force:Flag suspend:Hold"),
+    ("Kustomization", "kubeConfig:KubeConfig decryption:Live targetNamespace:Text namePrefix:Text nameSuffix:Text"),
+    ("Kustomization", "patches:Items images:Items components:Items ignoreMissingComponents:Flag commonMetadata"),
+    ("Kustomization", "buildMetadata:Items postBuild:PostBuild dependsOn:Items serviceAccountName:Live ignore:Hold"),
+    ("Kustomization", "interval:Text retryInterval:Text timeout:Text wait:Flag"),
+    ("Kustomization", "healthChecks:Items healthCheckExprs:Items validation"),
     ("KubeConfig", "secretRef:Live"),
-    ("PostBuild", "substitute substituteFrom substituteStrategy"),
-    ("HelmRelease", "chart:ChartTemplate chartRef releaseName targetNamespace storageNamespace kubeConfig:KubeConfig"),
-    ("HelmRelease", "values valuesFrom:ValuesFrom postRenderers:PostRenderer commonMetadata suspend:Hold dependsOn"),
+    ("PostBuild", "substitute substituteFrom:Items substituteStrategy"),
+    ("HelmRelease", "chart:ChartTemplate chartRef releaseName:Text targetNamespace:Text storageNamespace:Text"),
+    ("HelmRelease", "kubeConfig:KubeConfig values valuesFrom:ValuesFrom postRenderers:PostRenderer commonMetadata"),
+    ("HelmRelease", "suspend:Hold dependsOn:Items"),
     ("HelmRelease", "install:Action upgrade:Action test rollback uninstall driftDetection serviceAccountName:Live"),
-    ("HelmRelease", "interval timeout maxHistory persistentClient waitStrategy healthCheckExprs"),
+    ("HelmRelease", "interval:Text timeout:Text maxHistory persistentClient waitStrategy healthCheckExprs"),
     ("ChartTemplate", "metadata spec:HelmChart"),
     ("ValuesFrom", "kind name valuesKey targetPath optional literal"),
     ("PostRenderer", "kustomize:PostKustomize"),
@@ -64,7 +77,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("Action", "crds skipCRDs createNamespace serverSideApply force replace chartNameChangeStrategy disableHooks"),
     ("Action", "disableSchemaValidation disableOpenAPIValidation disableTakeOwnership disableWait disableWaitForJobs"),
     ("Action", "timeout strategy remediation cleanupOnFail"),
-    ("HelmChart", "chart version sourceRef valuesFile valuesFiles ignoreMissingValuesFiles"),
+    ("HelmChart", "chart:Text version:Text sourceRef valuesFile:Text valuesFiles:Items ignoreMissingValuesFiles:Flag"),
     ("HelmChart", "interval reconcileStrategy suspend:Hold verify:Live accessFrom:Live"),
     (
         "GitRepository",
@@ -94,6 +107,24 @@ pub(super) fn other_fields(kind: &str, object: &Value) -> Vec<String> {
 pub(super) fn other_fields_at(type_name: &str, path: &str, value: &Value) -> Vec<String> {
     let others = leaves(type_name, path, value).into_iter().filter(|leaf| leaf.type_name.is_none());
     others.map(|leaf| leaf.path).collect()
+}
+
+/// Returns the path of each field in an object's `spec` that has a wrong type, and a description of the right one.
+pub(super) fn malformed_fields(kind: &str, object: &Value) -> Vec<(String, &'static str)> {
+    malformed_fields_at(kind, "spec", spec_of(object))
+}
+
+/// Like [`malformed_fields`], for a value of any type that is at `path`.
+pub(super) fn malformed_fields_at(type_name: &str, path: &str, value: &Value) -> Vec<(String, &'static str)> {
+    let demand = |leaf: &Leaf| match (leaf.type_name?, leaf.value) {
+        (_, Value::String(text)) if has_placeholder(text) || text.contains("{{") => None,
+        (TEXT, Value::String(_)) | (FLAG, Value::Bool(_)) | (ITEMS, Value::Array(_)) | ("" | LIVE | HOLD, _) => None,
+        (TEXT, _) => Some("a string"),
+        (FLAG, _) => Some("true or false"),
+        (ITEMS, _) => Some("a list"),
+        _ => Some("a mapping"),
+    };
+    leaves(type_name, path, value).into_iter().filter_map(|leaf| demand(&leaf).map(|it| (leaf.path, it))).collect()
 }
 
 /// Returns an edited field whose effect only the cluster can show.
@@ -131,8 +162,12 @@ fn leaves<'a>(type_name: &str, path: &str, value: &'a Value) -> Vec<Leaf<'a>> {
         for (key, child) in entries(value, &[]).filter(|(_, child)| is_set(child)) {
             let path = field::child(&path, key);
             match fields_of(type_name).find(|(name, _)| *name == key).map(|(_, inner)| inner) {
-                type_name @ (None | Some("" | LIVE | HOLD)) => found.push(Leaf { path, type_name, value: child }),
-                Some(inner) => pending.push((inner, path, child)),
+                Some(inner)
+                    if fields_of(inner).next().is_some() && matches!(child, Value::Object(_) | Value::Array(_)) =>
+                {
+                    pending.push((inner, path, child));
+                }
+                type_name => found.push(Leaf { path, type_name, value: child }),
             }
         }
     }
@@ -164,7 +199,10 @@ mod tests {
     #[test]
     fn every_named_type_has_a_row() {
         for (_, inner) in FIELDS.iter().flat_map(|(name, _)| fields_of(name)) {
-            assert!(["", LIVE, HOLD].contains(&inner) || fields_of(inner).next().is_some(), "{inner}");
+            assert!(
+                ["", LIVE, HOLD, TEXT, FLAG, ITEMS].contains(&inner) || fields_of(inner).next().is_some(),
+                "{inner}"
+            );
         }
     }
 

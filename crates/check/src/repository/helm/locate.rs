@@ -1,6 +1,7 @@
 //! Points rendered objects at their templates and values.
 
-use super::{Release, Values};
+use super::{Release, Values, kustomized};
+use crate::finding::{Diagnostic, Severity};
 use crate::input::files::is_excluded;
 use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Fragment, Place, Source};
@@ -28,7 +29,7 @@ pub(super) fn add(
     let texts = leaves.filter_map(|(_, leaf)| leaf.as_str());
     // Most names start with that of the release, which is no secret.
     let secret_values = Vec::from_iter(texts.filter(|text| !release.name.contains(text)).map(str::to_owned));
-    let mut templates = HashMap::new();
+    let (mut templates, mut kustomize) = (HashMap::new(), kustomized::Reader::default());
     manifests.retain_mut(|manifest| {
         // The first step is the chart's name. A packed chart has no file to point to.
         let name = source_comment(manifest).and_then(|source| Some(source.split_once('/')?.1)).unwrap_or_default();
@@ -53,7 +54,12 @@ pub(super) fn add(
         manifest.unknowns = release.unknowns.clone();
         manifest.is_of_release = release.owner.is_some() || release.is_inferred;
         manifest.is_chart_crd = is_chart_crd;
+        let refusal = kustomize.refusal(release, manifest);
         manifest.conceal_in_names(&secret_values);
+        if let Some(message) = refusal.filter(|_| !is_excluded(Path::new(manifest.file()), context.omitted())) {
+            let severity = if release.lacks_values() { Severity::Warning } else { Severity::Error };
+            build.findings.push(manifest.finding(Diagnostic::new(severity, "", message)));
+        }
         if release.sets_namespace {
             manifest.default_namespace(&release.namespace);
         }

@@ -5,6 +5,7 @@ mod capabilities;
 mod contents;
 mod failure;
 mod flow;
+mod kustomized;
 mod locate;
 mod lock;
 mod lookup;
@@ -90,6 +91,8 @@ pub(super) struct Release {
     pub common_metadata: Option<Value>,
     /// Kustomizations that are applied to the output in turn.
     pub post_renderers: Vec<Value>,
+    /// Whether kustomize reads the output, and fails the release on what it cannot read.
+    pub is_kustomized: bool,
     /// `None` if no object deploys the chart.
     pub owner: Option<Owner>,
     /// Whether only the name of a values file suggests this release.
@@ -173,6 +176,7 @@ impl Release {
             upgrade_flags: None,
             common_metadata: None,
             post_renderers: Vec::new(),
+            is_kustomized: false,
             owner: None,
             is_inferred: false,
             unknowns: Unknowns::default(),
@@ -287,7 +291,7 @@ impl Release {
         yaml::parse(&self.file_of_chart(context, "Chart.yaml")?).ok()
     }
 
-    fn file_of_chart(&self, context: &Context<'_>, name: &str) -> Option<Vec<u8>> {
+    pub fn file_of_chart(&self, context: &Context<'_>, name: &str) -> Option<Vec<u8>> {
         match &self.chart {
             Location::Local(directory) => std::fs::read(directory.join(name)).ok(),
             Location::Remote(chart) => remote::packed_file(&chart.archive(context.sources.cache.as_ref()?), name),

@@ -10,7 +10,7 @@ kind: ApplicationSet
 metadata: {name: all}
 spec:
   generators: [{git: {directories: [{path: 'apps/*'}]}}]
-  template: {metadata: {name: '{{path.basename}}'}, spec: {source: {path: '{{path}}'}}}
+  template: {metadata: {name: '{{path.basename}}'}, spec: {source: {repoURL: git, path: '{{path}}'}}}
 ";
     let files = [("set.yaml", set), ("apps/web/a.yaml", CONFIG_MAP), (".gitignore", "*.log")];
     let old = repository(&[&files[..], &[("apps/db/a.yaml", CLAIM)]].concat());
@@ -37,7 +37,7 @@ spec:
   generators: [{clusters: {selector: {matchLabels: {env: prod}}}}]
   template:
     metadata: {name: '{{name}}'}
-    spec: {source: {path: chart, helm: {valueFiles: ['/envs/{{name}}.yaml']}}, syncPolicy: {automated: {prune: true}}}
+    spec: {source: {repoURL: git, path: chart, helm: {valueFiles: ['/envs/{{name}}.yaml']}}, syncPolicy: {automated: {prune: true}}}
 ";
     let cluster = "{apiVersion: v1, kind: Secret, metadata: {name: east, labels: {argocd.argoproj.io/secret-type: cluster, env: prod}}}";
     let files = [CHART, (TEMPLATE, CLAIM), ("set.yaml", set), ("cluster.yaml", cluster), ("envs/east.yaml", "a: 1")];
@@ -110,7 +110,7 @@ spec:
   generators: [{{list: {{elements: [{{name: shop}}]}}}}]
   template:
     metadata: {{name: '{{{{name}}}}'}}
-    spec: {{destination: {{name: prod, namespace: a}}, source: {{path: apps}}, syncPolicy: {{automated: {{prune: true}}}}}}
+    spec: {{destination: {{name: prod, namespace: a}}, source: {{repoURL: git, path: apps}}, syncPolicy: {{automated: {{prune: true}}}}}}
 "
     )
 }

@@ -84,7 +84,7 @@ kind: ApplicationSet
 metadata: {name: all, namespace: argocd}
 spec:
   generators: [{git: {directories: [{path: 'tenants/*'}]}}]
-  template: {metadata: {name: '{{path.basename}}'}, spec: {source: {path: apps}, destination: {namespace: default}}}
+  template: {metadata: {name: '{{path.basename}}'}, spec: {source: {repoURL: git, path: apps}, destination: {namespace: default}}}
 ";
     let root = parent().replace("prune: true", "prune: false");
     let files = [("root.yaml", &*root), ("children/a.yaml", CONFIG_MAP), ("apps/a.yaml", CLAIM)];
@@ -164,7 +164,7 @@ spec:
   template:
     metadata: {name: '{{name}}'}
     spec:
-      source: {path: '{{path}}'}
+      source: {repoURL: git, path: '{{path}}'}
       destination: {name: prod, namespace: default}
       syncPolicy: {automated: {prune: true}}
 ";

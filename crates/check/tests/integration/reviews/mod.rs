@@ -24,6 +24,7 @@ mod outside;
 mod ownership;
 mod prerequisites;
 mod references;
+mod refusals;
 mod releases;
 mod renames;
 mod sets;
@@ -48,7 +49,7 @@ const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: sett
 const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata: {name: shop, namespace: argocd}
-spec: {destination: {name: prod, namespace: default}, source: {path: apps}, syncPolicy: {automated: {prune: true}}}
+spec: {destination: {name: prod, namespace: default}, source: {repoURL: git, path: apps}, syncPolicy: {automated: {prune: true}}}
 ";
 const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
@@ -167,7 +168,7 @@ fn claim_of_class(class: &str) -> String {
 const REMOTE: &str = "apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata: {name: db, namespace: argocd}
-spec: {source: {repoURL: 'https://charts.example', chart: db}, syncPolicy: {automated: {prune: true}}}
+spec: {source: {repoURL: 'https://charts.example', chart: db, targetRevision: '*'}, syncPolicy: {automated: {prune: true}}}
 ";
 
 /// Returns the severity of each finding whose message has some text.
@@ -180,7 +181,7 @@ fn severities(report: &str, part: &str) -> Vec<String> {
 
 /// Returns an ApplicationSet that deploys `apps` under the name `{{name}}`.
 fn application_set(generators: &str) -> String {
-    let spec = "{source: {path: apps}, destination: {name: '{{name}}', namespace: default}, syncPolicy: {automated: {prune: true}}}";
+    let spec = "{source: {repoURL: git, path: apps}, destination: {name: '{{name}}', namespace: default}, syncPolicy: {automated: {prune: true}}}";
     format!(
         "apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet

@@ -243,8 +243,12 @@ fn an_edited_chart_is_not_compared_without_a_new_version() {
 
 #[test]
 fn each_source_has_its_own_revision() {
-    let application =
-        |sources: &str| APPLICATION.replace("source: {path: apps}", &format!("sources: [{{path: apps}}, {sources}]"));
+    let application = |sources: &str| {
+        APPLICATION.replace(
+            "source: {repoURL: git, path: apps}",
+            &format!("sources: [{{repoURL: git, path: apps}}, {sources}]"),
+        )
+    };
     for (old, new, is_unknown) in [
         ("{path: db}", "{path: db, targetRevision: next}", true),
         ("{path: db, targetRevision: next}", "{path: db}", true),

@@ -1,0 +1,155 @@
+//! The input that Helm or a schema accepts, and that a deployer or kustomize refuses or reads in another way.
+
+use super::*;
+
+const OPTIONAL_CLAIM: &str = "{{ if not .Values.external }}
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+{{ end }}
+";
+
+#[test]
+#[ignore = "needs helm"]
+fn flux_fails_on_output_that_kustomize_cannot_read() {
+    let in_namespace = |name| CONFIG_MAP.replace("settings", &format!("settings, namespace: {name}"));
+    let hook = CONFIG_MAP.replace("settings", "settings, annotations: {helm.sh/hook: pre-install}");
+    for (added, expected) in [
+        (CONFIG_MAP.replace("settings", "other, labels: {a: b, a: c}"), &["error"][..]),
+        (CONFIG_MAP.replace("name:", "generateName:"), &["error"]),
+        (CONFIG_MAP.to_owned(), &["error"]),
+        (in_namespace("default"), &["error"]),
+        (in_namespace("other"), &[]),
+        (hook, &[]),
+    ] {
+        let edit = [("chart/templates/b.yaml", &*added)];
+        let report = review(&[CHART, ("release.yaml", RELEASE), (TEMPLATE, CONFIG_MAP)], &edit);
+        assert_eq!(severities(&report, "post-renderer fails"), expected, "{report}");
+        let application = APPLICATION.replace("path: apps", "path: chart");
+        expect(&review(&[CHART, ("shop.yaml", &application), (TEMPLATE, CONFIG_MAP)], &edit), "fails on", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn client_side_apply_drops_the_nulls_in_the_values_of_a_child() {
+    let child = |values: &str| {
+        let source = format!("path: chart, helm: {{valuesObject: {values}}}");
+        APPLICATION.replace("name: shop", "name: child").replace("path: apps", &source)
+    };
+    let parent = APPLICATION.replace("name: prod", "name: in-cluster");
+    let server_side = parent.replace("syncPolicy: {", "syncPolicy: {syncOptions: [ServerSideApply=true], ");
+    for (parent, is_lost) in [(&parent, true), (&server_side, false)] {
+        let old = child("{external: false}");
+        let defaults = ("chart/values.yaml", "external: true");
+        let files = [CHART, defaults, (TEMPLATE, OPTIONAL_CLAIM), ("shop.yaml", parent), ("apps/a.yaml", &old)];
+        expect(&review(&files, &[("apps/a.yaml", &child("{external: null}"))]), "data loss", is_lost);
+    }
+}
+
+fn review_inflation(old: &str, new: &str, template: &str) -> String {
+    let kustomization = |fields| format!("helmCharts: [{{name: db, {fields}}}]");
+    let files = [
+        ("shop.yaml", APPLICATION),
+        ("apps/kustomization.yaml", &kustomization(old)),
+        ("apps/own.yaml", "external: false"),
+        ("apps/empty.yaml", ""),
+        ("outside.yaml", "external: false"),
+        ("apps/charts/db/Chart.yaml", "{apiVersion: v2, name: db, version: 1.0.0}"),
+        ("apps/charts/db/values.yaml", "{external: true, limits: {cpu: 1}}"),
+        ("apps/charts/db/templates/a.yaml", OPTIONAL_CLAIM),
+    ];
+    review(&files, &[("apps/kustomization.yaml", &kustomization(new)), ("apps/charts/db/templates/a.yaml", template)])
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn inline_values_are_merged_as_kustomize_does() {
+    for (new, is_lost) in [
+        ("valuesInline: {external: false, limits: {cpu: 2}}", false),
+        ("valuesInline: {external: null}", true),
+        ("valuesInline: {external: null}, valuesFile: own.yaml", true),
+        ("valuesInline: {limits: null}, valuesFile: own.yaml", false),
+        ("valuesInline: {external: null}, valuesMerge: replace", false),
+        ("valuesInline: {}, valuesFile: own.yaml, valuesMerge: replace", false),
+        ("valuesInline: {external: false}, valuesMerge: merge", true),
+        ("valuesInline: {external: true}, valuesFile: own.yaml, valuesMerge: merge", false),
+    ] {
+        let report = review_inflation("valuesInline: {external: false}", new, OPTIONAL_CLAIM);
+        assert_eq!(report.contains("data loss"), is_lost, "{new}: {report}");
+        expect(&report, r#""severity":"error""#, false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_charts_on_which_kustomize_fails_are_errors() {
+    let repeated = CONFIG_MAP.replace("settings", "settings, labels: {a: b, a: c}");
+    for (new, template, part, severity) in [
+        ("version: 1.0", OPTIONAL_CLAIM, "version must be a string", "error"),
+        ("valuesMerge: mrege", OPTIONAL_CLAIM, "valuesMerge must be", "error"),
+        ("valuesInline: {limits: none}", OPTIONAL_CLAIM, "cannot merge limits", "error"),
+        ("valuesInline: {limits: {cpu: [1]}}", OPTIONAL_CLAIM, "cannot merge limits.cpu", "error"),
+        ("valuesInline: {a: b}, valuesFile: empty.yaml", OPTIONAL_CLAIM, "valid YAML mapping", "error"),
+        ("releaseName: db", &repeated, "kustomize fails on a duplicate key", "error"),
+        ("valuesFile: ../outside.yaml", OPTIONAL_CLAIM, "LoadRestrictionsNone", "note"),
+    ] {
+        let report = review_inflation("releaseName: db", new, template);
+        assert_eq!(severities(&report, part), [severity], "{report}");
+    }
+}
+
+#[test]
+fn the_sources_that_argo_cd_refuses_are_reported() {
+    let source = |fields: &str| APPLICATION.replace("repoURL: git, path: apps", fields);
+    for (new, part, expected) in [
+        ("repoURL: u, path: ./web/../apps", "Argo CD", &[][..]),
+        ("repoURL: u, path: /apps", "absolute path", &["error"]),
+        ("repoURL: u, path: ../apps", "leaves the repository", &["error"]),
+        ("repoURL: u, path: ''", "a path or a chart", &["error"]),
+        ("repoURL: u, ref: values", "a path or a chart", &["error"]),
+        ("repoURL: u, chart: db", "targetRevision", &["error"]),
+        ("repoURL: '', path: apps", "repoURL", &["error"]),
+        ("path: apps", "repoURL", &["warning"]),
+    ] {
+        let files = [("shop.yaml", &*source("repoURL: u, path: apps")), ("apps/a.yaml", CLAIM)];
+        let report = review(&files, &[("shop.yaml", &source(new))]);
+        assert_eq!(severities(&report, part), expected, "{report}");
+        expect(&report, "data loss", false);
+    }
+}
+
+#[test]
+fn a_wrong_type_in_a_deployer_gets_a_warning_without_its_crd() {
+    for (old, new, message) in [
+        ("path: apps", "path: apps, helm: {values: {a: b}}", "spec.source.helm.values must be a string"),
+        ("path: apps", "path: apps, directory: recurse", "spec.source.directory must be a mapping"),
+        ("prune: true", "prune: 'true'", "spec.syncPolicy.automated.prune must be true or false"),
+        ("automated:", "syncOptions: Prune=false, automated:", "spec.syncPolicy.syncOptions must be a list"),
+    ] {
+        let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
+        let report = review(&files, &[("shop.yaml", &APPLICATION.replace(old, new))]);
+        assert_eq!(severities(&report, message), ["warning"], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_kustomizations_that_argo_cd_cannot_build_are_errors() {
+    let labels = "resources: [a.yaml]\ncommonAnnotations: {team: a}";
+    for (kustomization, options, is_refused) in [
+        ("kind: Kustomization\nresources:", "", true),
+        ("kind: Kustomization\nresources: []", "", false),
+        ("kind: Kustomization", "namePrefix: a", false),
+        (labels, "commonAnnotations: {team: b}", true),
+        (labels, "commonAnnotations: {team: b}, forceCommonAnnotations: true", false),
+        (labels, "commonAnnotations: {owner: b}", false),
+    ] {
+        let files =
+            [("shop.yaml", APPLICATION), ("apps/kustomization.yaml", "resources: [a.yaml]"), ("apps/a.yaml", CLAIM)];
+        let application = with_options(&format!("kustomize: {{{options}}}"));
+        let report = review(&files, &[("shop.yaml", &application), ("apps/kustomization.yaml", kustomization)]);
+        expect(&report, r#""severity":"error""#, is_refused);
+    }
+}
