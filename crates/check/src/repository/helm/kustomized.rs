@@ -32,7 +32,8 @@ impl Reader {
             _ if manifest.has_duplicate_keys() => "a duplicate key",
             // The build of a kustomization reports the others itself.
             _ if !is_of_flux => return None,
-            "" => "an object without a name",
+            // The server reports an object that has neither.
+            "" => object.str_at(&["metadata", "generateName"]).map(|_| "an object with generateName and no name")?,
             _ if !is_new => "an object that the release has twice",
             _ => return None,
         };

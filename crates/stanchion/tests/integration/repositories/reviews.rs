@@ -58,7 +58,7 @@ fn job(image: &str) -> String {
 }
 
 fn application(name: &str, policy: &str) -> String {
-    argo(name, &format!("source: {{path: apps}}, syncPolicy: {{{policy}}}"))
+    argo(name, &format!("source: {{repoURL: git, path: apps}}, syncPolicy: {{{policy}}}"))
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn changes_are_listed_without_the_content_of_secrets() {
 #[test]
 #[ignore = "needs git"]
 fn only_new_findings_fail_and_a_change_can_be_accepted() {
-    let gone = argo("gone", "source: {path: apps/gone}");
+    let gone = argo("gone", "source: {repoURL: git, path: apps/gone}");
     let repository = Repository::new(&[
         ("shop.yaml", &(application("shop", "") + &gone)),
         ("apps/old.yaml", &config_map("OLD")),
