@@ -260,10 +260,13 @@ impl<'a> Declared<'a> {
                     .unknown_field(&field, |severity, text| manifest.finding(Diagnostic::new(severity, &field, text)));
                 self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::UnknownField));
             }
+            if !context.follows_all() {
+                continue;
+            }
             for (field, demand) in understood::malformed_fields(type_of(object).2, object) {
                 let field = format!("{prefix}{field}");
                 let diagnostic = Diagnostic::new(Severity::Warning, &field, format!("{field} must be {demand}"));
-                self.build.findings.extend(context.follows_all().then(|| manifest.finding(diagnostic)));
+                self.build.findings.push(manifest.finding(diagnostic));
             }
         }
     }

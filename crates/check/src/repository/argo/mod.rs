@@ -98,21 +98,8 @@ pub(super) fn targets(
         let has_only_values =
             ["path", "chart"].iter().all(|key| given(value, &[key]).is_none()) && value.get("ref").is_some();
         let is_validated = context.follows_all() && !application.is_open && !field.starts_with("sourceHydrator");
-        // This is a rule of the CRD, which proves an error if the repository has it.
-        if is_validated && value.get("repoURL").is_none() {
-            build.findings.push(source.owner.finding(
-                Severity::Warning,
-                "",
-                "Argo CD needs the repoURL of each source",
-            ));
-        }
-        let target = match refusals::of_source(value, field == "source").filter(|_| is_validated) {
-            Some((below, reason)) => {
-                source.owner.fail(below, reason, build);
-                None
-            }
-            None => source.target(build),
-        };
+        let is_refused = is_validated && source.is_refused(field == "source", build);
+        let target = if is_refused { None } else { source.target(build) };
         let is_known = match &target {
             Some(Target::Release(release)) => !release.lacks_values(),
             Some(Target::Directory(_)) => true,

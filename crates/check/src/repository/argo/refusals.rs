@@ -1,20 +1,35 @@
 //! The sources that Argo CD refuses before it reads any object.
 
-use super::Directory;
+use super::{Directory, Source};
 use crate::finding::{Finding, Severity};
 use crate::repository::fields::{entries, given, is_true, scalar, text};
-use crate::repository::helm;
 use crate::repository::plan::kustomization_file;
+use crate::repository::{Build, helm};
 use crate::unknown::has_placeholder;
 use object::Value;
 use std::path::{Component, Path};
 
-/// Returns the field of a source that Argo CD refuses, and the reason. `is_alone` is false for an item of `sources`.
-pub(super) fn of_source(source: &Value, is_alone: bool) -> Option<(&'static str, &'static str)> {
+const NO_URL: &str = "Argo CD needs the repoURL of each source";
+
+impl Source<'_> {
+    /// Returns whether Argo CD refuses it, and records the reason. `is_alone` is false for an item of `sources`.
+    pub(super) fn is_refused(&self, is_alone: bool, build: &mut Build) -> bool {
+        // This is a rule of the CRD, which proves an error if the repository has it.
+        if self.value.get("repoURL").is_none() {
+            build.findings.push(self.owner.finding(Severity::Warning, "", NO_URL));
+        }
+        let Some((field, reason)) = refusal(self.value, is_alone) else { return false };
+        self.owner.fail(field, reason, build);
+        true
+    }
+}
+
+/// Returns the field of a source that Argo CD refuses, and the reason.
+fn refusal(source: &Value, is_alone: bool) -> Option<(&'static str, &'static str)> {
     let has = |key| !scalar(source, &[key]).is_empty();
     let path = given(source, &["path"]).filter(|_| !has("chart")).map(Path::new);
     if source.get("repoURL").is_some() && !has("repoURL") {
-        Some(("repoURL", "Argo CD needs the repoURL of each source"))
+        Some(("repoURL", NO_URL))
     } else if !has("path") && !has("chart") && (is_alone || !has("ref")) {
         Some(("", "Argo CD needs a path or a chart; write \".\" for the root of the repository"))
     } else if has("chart") && !has("targetRevision") {
