@@ -184,7 +184,7 @@ impl Action {
     /// Removes the fields without a value, such as `tls:`. Samples are written for `kubectl apply`, which ignores them,
     /// but server-side apply rejects them.
     pub fn remove_nulls(&mut self) {
-        self.manifests.iter_mut().for_each(|manifest| remove_nulls(&mut manifest.object));
+        self.manifests.iter_mut().for_each(|manifest| manifest.object.remove_nulls());
     }
 
     /// Returns this step with one field changed.
@@ -264,15 +264,6 @@ pub(crate) fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, Error> {
         }
     }
     Ok(manifests)
-}
-
-fn remove_nulls(value: &mut Value) {
-    if let Some(fields) = value.as_object_mut() {
-        fields.retain(|_, field| !field.is_null());
-        fields.values_mut().for_each(remove_nulls);
-    } else if let Some(items) = value.as_array_mut() {
-        items.iter_mut().for_each(remove_nulls);
-    }
 }
 
 /// Returns the kustomization file of a directory.

@@ -86,6 +86,19 @@ impl Value {
         matches!(self, Value::Null)
     }
 
+    /// Removes the fields that are null, at any depth. The null items of a list stay.
+    #[doc(hidden)]
+    pub fn remove_nulls(&mut self) {
+        match self {
+            Value::Object(fields) => fields.retain(|_, field| {
+                field.remove_nulls();
+                !field.is_null()
+            }),
+            Value::Array(items) => items.iter_mut().for_each(Value::remove_nulls),
+            _ => {}
+        }
+    }
+
     /// The member `key`, if this is an object that has it.
     pub fn get(&self, key: &str) -> Option<&Value> {
         self.as_object()?.get(key)

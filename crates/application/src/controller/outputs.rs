@@ -10,7 +10,7 @@ use crate::api::error::Error;
 use crate::api::spec::list;
 use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
-use crate::helm::{remove_nulls, sha256};
+use crate::helm::sha256;
 use crate::workflow::Plan;
 
 /// Annotation of a tracker: the digests of the outputs that the steps of its version have produced, as a JSON list.
@@ -64,7 +64,7 @@ async fn store(digests: Vec<Value>, dispatcher: &mut Dispatcher<'_>) -> Result<(
 fn digests(outputs: &Map) -> impl Iterator<Item = (&str, Value)> {
     outputs.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| {
         let mut pair = Value::Array(vec![name.into(), value.clone()]);
-        remove_nulls(&mut pair);
+        pair.remove_nulls();
         (name, format!("{:.32}", sha256(&json::to_vec(&pair))).into())
     })
 }

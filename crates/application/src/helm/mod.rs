@@ -54,7 +54,6 @@ pub use input::loses_last_line;
 pub(crate) use masking::ValuesMask;
 pub(crate) use memory::{Memory, Terms};
 pub(crate) use preview::{Charts, Installation, Previewer, is_revision};
-pub(crate) use record::remove_nulls;
 pub use settings::{Settings, configure};
 pub(crate) use sources::missing_sources;
 pub use sources::{ValuesReference, declared_values, values_references};

@@ -201,7 +201,8 @@ impl Record {
         objects.retain(|object| object.get("kind").is_some());
         let (release, namespace) = (text(&self.content, "name"), self.secret.namespace());
         for object in &mut objects {
-            remove_nulls(object);
+            // Templates often leave a key without a value. In a patch, it would delete what the server or a controller has set.
+            object.remove_nulls();
             // Generated CRDs often have an empty status, which would differ from the live one forever.
             if text(object, "kind") == "CustomResourceDefinition" {
                 object.remove_at(&["status"]);
@@ -231,18 +232,6 @@ impl Record {
         };
         let (kind, data) = (secret.get("type").cloned(), secret.get("data").cloned());
         map! { "apiVersion" => "v1", "kind" => "Secret", "metadata" => metadata, "type" => kind, "data" => data }.into()
-    }
-}
-
-/// Templates often leave a key without a value. In a patch, it would delete what the server or a controller has set.
-pub(crate) fn remove_nulls(value: &mut Value) {
-    match value {
-        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
-        Value::Object(fields) => fields.retain(|_, field| {
-            remove_nulls(field);
-            !field.is_null()
-        }),
-        _ => {}
     }
 }
 

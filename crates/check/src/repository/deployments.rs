@@ -2,7 +2,6 @@
 //!
 //! A parent can patch the deployers that it applies, so each one is taken from its parent's output.
 
-use super::fields::drop_nulls;
 use super::flux::{self, Installation, Kustomization, Unset};
 use super::references::References;
 use super::sources::{Declared, Source, Written, tool_of};
@@ -86,7 +85,7 @@ impl<'a> Deployments<'a> {
         let mut stored = Cow::Borrowed(manifest);
         // Client-side apply takes a null as a request to remove the field, so a chart's default applies again.
         if manifest.deployers.first().is_some_and(|parent| parent.request(manifest).method == Method::ClientSide) {
-            drop_nulls(&mut stored.to_mut().value);
+            stored.to_mut().value.remove_nulls();
         }
         Declared::of(self.context, self.files, references, &stored, tool)
     }

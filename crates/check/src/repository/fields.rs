@@ -53,18 +53,6 @@ pub(crate) fn merge(base: &mut Value, overlay: &Value) {
     }
 }
 
-/// Removes the fields that are null from all maps in a value.
-pub(super) fn drop_nulls(value: &mut Value) {
-    match value {
-        Value::Object(fields) => fields.retain(|_, field| {
-            drop_nulls(field);
-            !field.is_null()
-        }),
-        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
-        _ => {}
-    }
-}
-
 /// Adds the labels and the annotations of Flux's `commonMetadata` to an object.
 pub(super) fn add_metadata(common: Option<&Value>, object: &mut Value) {
     for key in ["labels", "annotations"] {

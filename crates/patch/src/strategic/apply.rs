@@ -69,7 +69,7 @@ fn merge_member<S: Schema>(
         (old, Some(mut new)) => {
             let replaces_type = old.is_none_or(|old| !is_same_type(&old, &new));
             if replaces_type && mode == Mode::Apply {
-                discard_nulls(&mut new);
+                new.remove_nulls();
             }
             Ok(without_directives(new))
         }
@@ -180,18 +180,6 @@ fn into_list(value: Value) -> Result<Vec<Value>, Error> {
     match value {
         Value::Array(items) => Ok(items),
         other => Err(Error::wrong_type(GO_LIST, &other)),
-    }
-}
-
-/// Takes out members that are null, also in the items of lists; items that are null stay.
-fn discard_nulls(value: &mut Value) {
-    match value {
-        Value::Object(members) => members.retain(|_, member| {
-            discard_nulls(member);
-            !member.is_null()
-        }),
-        Value::Array(items) => items.iter_mut().for_each(discard_nulls),
-        _ => {}
     }
 }
 

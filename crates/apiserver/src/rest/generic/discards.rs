@@ -20,7 +20,7 @@ impl Input {
     pub fn record_pruned(self, request: &Request<'_>) {
         let (Some(mut object), Some(tracer)) = (self.0, request.registry.tracer.get()) else { return };
         // Go clients send `creationTimestamp: null` and `status: {}` whatever the schema, and lose nothing with them.
-        remove_nulls(&mut object);
+        object.remove_nulls();
         if object.get("status").and_then(Value::as_object).is_some_and(|status| status.is_empty()) {
             object.remove_at(&["status"]);
         }
@@ -67,15 +67,4 @@ fn ignored_in_body(request: &Request<'_>, states: States<'_>, removals: Removals
     let written = body::parse(&request.body, language, false).ok()?.value;
     let removals = if written.meta_str("uid").is_empty() { Removals::Nowhere } else { removals };
     States { written: &written, ..states }.with_ignored(removals)
-}
-
-fn remove_nulls(value: &mut Value) {
-    match value {
-        Value::Object(fields) => {
-            fields.retain(|_, field| !field.is_null());
-            fields.values_mut().for_each(remove_nulls);
-        }
-        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
-        _ => {}
-    }
 }
