@@ -50,10 +50,14 @@ def test_trusted_values_are_those_that_an_administrator_wrote(e: Environment) ->
     eventually(lambda: bool(c.get("ConfigMap", "default/target")))
     release.wait()
     assert listed(c, "values-1") == {"Application/app": "Written: written by admin", "ConfigMap/values": "Written: written by admin"}
+    # Without a version, kube-apiserver can first apply a patch to a cached copy that predates the member's edit.
+    version = c.get("ConfigMap", "values-1/values")["metadata"]["resourceVersion"]
     # Restoring the trusted value needs no review, but any other edit may retain what the member wrote.
     for actor, value, warns in [("values", "kube-public", True), ("", "default", False), ("values", "other", True), ("", "kube-public", True)]:
-        response = c.patch("ConfigMap", "values-1/values", {"data": {"values.yaml": f"target: {value}"}}, actor)
+        patch = {"metadata": {"resourceVersion": version}, "data": {"values.yaml": f"target: {value}"}}
+        response = c.patch("ConfigMap", "values-1/values", patch, actor)
         assert response.ok and ("is not trusted" in response.warnings) == warns, (actor, value, response)
+        version = response.body["metadata"]["resourceVersion"]
     restart(release)
     release.wait("system:stanchion:tenant:values")
     assert is_confined(c, release.key) and not c.get("ConfigMap", "kube-public/target")
