@@ -16,6 +16,8 @@ pub(crate) const STANDARD_INPUT: &str = "(standard input)";
 /// The warning about a Go or Jinja template.
 pub(crate) const TEMPLATE: &str = "not checked: a template that belongs to no chart";
 
+type Reader = fn(&[u8]) -> Result<Vec<yaml::Document>, String>;
+
 /// Returns the objects of a file, or why it is skipped or unreadable.
 pub(crate) fn manifests(file: &File) -> Result<Vec<Manifest>, Finding> {
     read(file, file.is_optional)
@@ -34,7 +36,7 @@ fn read(file: &File, may_be_malformed: bool) -> Result<Vec<Manifest>, Finding> {
         if is_stdin { std::io::stdin().read_to_end(&mut piped).map(|_| piped) } else { std::fs::read(&file.path) };
     let bytes = bytes.map_err(|error| unreadable(&name, &error.to_string()))?;
     let skipped = |reason: &str| Finding::in_file(Severity::Note, &name, 0, format!("skipped: {reason}"));
-    let documents = parse(&name, &bytes).map_err(|finding| {
+    let documents = parse(&name, &bytes, yaml::documents).map_err(|finding| {
         // The zero bytes of UTF-16 would hide the words.
         let text = String::from_utf8_lossy(&bytes).replace('\0', "");
         match may_be_malformed {
@@ -60,19 +62,24 @@ fn read(file: &File, may_be_malformed: bool) -> Result<Vec<Manifest>, Finding> {
 
 /// Returns the objects of a program's output.
 pub(crate) fn output(name: &str, bytes: &[u8]) -> Result<Vec<Manifest>, Finding> {
-    parse(name, bytes).map(expand)
+    parse(name, bytes, yaml::documents).map(expand)
+}
+
+/// Like [`output`], if kustomize reads that output.
+pub(crate) fn output_for_kustomize(name: &str, bytes: &[u8]) -> Result<Vec<Manifest>, Finding> {
+    parse(name, bytes, yaml::documents_as_kustomize).map(expand)
 }
 
 /// Returns the documents of any YAML file, which findings call `name`.
 pub(crate) fn fragments(path: &Path, name: &str) -> Result<Vec<Fragment>, Finding> {
     let bytes = std::fs::read(path).map_err(|error| unreadable(name, &error.to_string()))?;
-    Ok(parse(name, &bytes)?.into_iter().map(|(fragment, _)| fragment).collect())
+    Ok(parse(name, &bytes, yaml::documents)?.into_iter().map(|(fragment, _)| fragment).collect())
 }
 
 /// Returns each document, and the warnings about its duplicate keys.
-fn parse(name: &str, bytes: &[u8]) -> Result<Vec<(Fragment, Vec<String>)>, Finding> {
+fn parse(name: &str, bytes: &[u8], reader: Reader) -> Result<Vec<(Fragment, Vec<String>)>, Finding> {
     let text = yaml::decode(bytes).map_err(|cause| unreadable(name, &cause))?.into_owned();
-    let documents = yaml::documents(text.as_bytes()).map_err(|cause| {
+    let documents = reader(text.as_bytes()).map_err(|cause| {
         let hint = if text.contains("{{") { " (render templates before checking them)" } else { "" };
         Finding::in_file(Severity::Unreadable, name, line_in(&cause), secrets::mask_input(&cause, &text, name) + hint)
     })?;

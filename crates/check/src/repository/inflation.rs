@@ -61,7 +61,7 @@ impl Inflation {
         let mut release =
             Release::declared(&owner, chart, given(entry, &["releaseName"]).unwrap_or("release-name"), namespace);
         release.sets_namespace = false;
-        release.is_kustomized = context.follows_all();
+        release.is_kustomized = true;
         release.values = self.main_values(context, &release, &owner, build)?;
         for name in list(entry, &["additionalValuesFiles"]).iter().filter_map(Value::as_str) {
             release.values.push(Values::File(self.file(name, &owner, build)?));

@@ -35,6 +35,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
     if !plan.errors.is_empty() {
         return Build { findings: plan.errors.clone(), ..build };
     }
+    build.findings.extend_from_slice(&plan.warnings);
     plan.omissions.iter().for_each(|(gap, finding)| build.gap(*gap, finding.clone()));
     if plan.lacks_transformer {
         build.opaque(Opaque::Transformer, Vec::new());

@@ -49,6 +49,8 @@ pub(super) struct Plan {
     pub unrestricted: Vec<Place>,
     /// The reasons why the build would fail.
     pub errors: Vec<Finding>,
+    /// The entries that Flux ignores or converts.
+    pub warnings: Vec<Finding>,
 }
 
 impl Plan {
@@ -156,13 +158,19 @@ pub(super) fn kustomization_file(directory: &Path) -> Option<PathBuf> {
 pub(super) struct Planner<'a> {
     names: &'a Names,
     allows_remote: bool,
+    is_for_flux: bool,
     depth: usize,
     plan: Plan,
 }
 
 impl<'a> Planner<'a> {
     pub fn new(names: &'a Names, allows_remote: bool) -> Self {
-        Planner { names, allows_remote, depth: 0, plan: Plan::default() }
+        Planner { names, allows_remote, is_for_flux: false, depth: 0, plan: Plan::default() }
+    }
+
+    /// Makes it read the top kustomization as Flux does.
+    pub fn for_flux(self) -> Self {
+        Planner { is_for_flux: true, ..self }
     }
 
     /// Plans the build of a directory. `additions` are kustomizations whose fields are added to the directory's own,
@@ -192,7 +200,11 @@ impl<'a> Planner<'a> {
             return;
         }
         self.plan.kustomizations.insert(directory.to_owned(), Value::Null);
-        let content = self.read(&path).into_iter().next().map(|fragment| self.edit(directory, fragment));
+        let mut written = self.read(&path).into_iter().next();
+        if self.is_for_flux && self.depth == 0 {
+            self.plan.warnings.extend(written.iter_mut().flat_map(flux::rewrite));
+        }
+        let content = written.map(|fragment| self.edit(directory, fragment));
         self.plan.kustomizations.insert(directory.to_owned(), content.unwrap_or_default().into());
     }
 
@@ -436,6 +448,6 @@ fn is_remote(text: &str) -> bool {
 }
 
 /// Go matches the keys of a struct regardless of case.
-fn fold(key: &str) -> String {
+pub(super) fn fold(key: &str) -> String {
     key.to_uppercase().to_lowercase()
 }

@@ -169,6 +169,10 @@ impl Overlay {
 
     fn new(context: &Context<'_>, directory: PathBuf, additions: Vec<Fragment>) -> Self {
         let plan = Planner::new(&context.names, context.sources.remote_bases).plan(&directory, additions);
+        Overlay::of_plan(context, directory, plan)
+    }
+
+    fn of_plan(context: &Context<'_>, directory: PathBuf, plan: Plan) -> Self {
         let file = context.names.of(&kustomization_file(&directory).unwrap_or_default());
         let place = Place::document(&place::Source::new(file, String::new()), 1..1);
         Overlay { directory, plan, place, namespace: String::new(), flux: None, faults: Vec::new() }
@@ -456,7 +460,8 @@ impl<'a> Declared<'a> {
         for file in &scan.ignored {
             self.build.skip(&context.names, file, "Flux leaves this file out of its source");
         }
-        let mut overlay = Overlay::new(context, directory, additions);
+        let plan = Planner::new(&context.names, context.sources.remote_bases).for_flux().plan(&directory, additions);
+        let mut overlay = Overlay::of_plan(context, directory, plan);
         let kustomizations = overlay.plan.kustomizations.keys().filter_map(|directory| kustomization_file(directory));
         for file in kustomizations.filter(|file| ignore.excludes(file)) {
             self.build.opaque(Opaque::Transformer, vec![file]);

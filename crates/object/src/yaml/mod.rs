@@ -11,6 +11,8 @@ mod text;
 mod tokens;
 
 pub(crate) use stream::conflicting_keys;
+#[doc(hidden)]
+pub use stream::documents_as_kustomize;
 pub use stream::{Document, Positions, decode, documents, locate};
 
 pub use emit::{to_string, to_string_unfolded};
@@ -19,7 +21,7 @@ use crate::{Map, Value, go, json, scan};
 use compact_str::CompactString;
 use events::{Event, Events};
 use fast::Fast;
-use scalar::{key_name, scalar};
+use scalar::{ScalarStyle, boolean_word, key_name, scalar};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How much the aliases of a document may add, as [`weight`] has it. Beyond that it is a bomb.
@@ -148,6 +150,8 @@ struct Reader<'t> {
     repeated: Vec<String>,
     /// Whether `repeated` omits a key that is set to the value that it already has.
     allows_equal_repeats: bool,
+    /// Whether words such as `yes` and `off` are strings, as in YAML 1.2.
+    has_strict_booleans: bool,
     anchors: BTreeMap<&'t str, Value>,
     aliased: usize,
     anchored: usize,
@@ -185,6 +189,7 @@ impl<'t> Reader<'t> {
             events: Events::new(text, line),
             repeated: Vec::new(),
             allows_equal_repeats: false,
+            has_strict_booleans: false,
             anchors: BTreeMap::new(),
             aliased: 0,
             anchored: 0,
@@ -222,6 +227,8 @@ impl<'t> Reader<'t> {
             }
             let done = match event {
                 Event::Scalar { text, style, anchor, tag } => {
+                    let is_word = self.has_strict_booleans && boolean_word(&text).is_some();
+                    let style = if is_word { ScalarStyle::Quoted } else { style };
                     if let Some(Open::Object { key: key @ None, .. }) = open.last_mut() {
                         let name = key_name(&text, style, tag)?;
                         if anchor.is_some() {

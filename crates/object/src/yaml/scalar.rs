@@ -69,10 +69,9 @@ fn binary(text: &str) -> Result<Value, String> {
 fn resolve(text: &str) -> Result<Value, String> {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Ok(Value::Null),
-        "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => return Ok(true.into()),
-        "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
-            return Ok(false.into());
-        }
+        "true" | "True" | "TRUE" => return Ok(true.into()),
+        "false" | "False" | "FALSE" => return Ok(false.into()),
+        _ if let Some(value) = boolean_word(text) => return Ok(value.into()),
         ".nan" | ".NaN" | ".NAN" => return number(f64::NAN),
         ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => return number(f64::INFINITY),
         "-.inf" | "-.Inf" | "-.INF" => return number(f64::NEG_INFINITY),
@@ -92,6 +91,15 @@ fn resolve(text: &str) -> Result<Value, String> {
         return number(f);
     }
     Ok(text.into())
+}
+
+/// Returns the value of a word that is a Boolean in YAML 1.1, and a string in YAML 1.2.
+pub(super) fn boolean_word(text: &str) -> Option<bool> {
+    match text {
+        "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => Some(true),
+        "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" => Some(false),
+        _ => None,
+    }
 }
 
 /// An integer with Go's prefixes: `0x`, `0o`, `0b`, and a plain leading zero for octal.

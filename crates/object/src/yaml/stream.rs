@@ -51,6 +51,14 @@ pub(super) fn read(text: &str) -> Result<Vec<Document>, String> {
     Ok(sections(text)?.into_iter().map(|(_, document)| document).collect())
 }
 
+/// Like [`documents`], but words such as `yes` and `off` are strings, as they are for kustomize.
+///
+/// # Errors
+/// The first syntax error.
+pub fn documents_as_kustomize(bytes: &[u8]) -> Result<Vec<Document>, String> {
+    Ok(sections_with(&decode(bytes)?, true)?.into_iter().map(|(_, document)| document).collect())
+}
+
 /// Returns a message for each key that a mapping repeats with another value.
 pub(crate) fn conflicting_keys(text: &str) -> Result<Vec<String>, String> {
     let mut conflicts = Vec::new();
@@ -110,6 +118,10 @@ impl<'t> Section<'t> {
 }
 
 fn sections(text: &str) -> Result<Vec<(Section<'_>, Document)>, String> {
+    sections_with(text, false)
+}
+
+fn sections_with(text: &str, has_strict_booleans: bool) -> Result<Vec<(Section<'_>, Document)>, String> {
     let (mut rest, mut out) = (Section { text, line: 0 }, Vec::new());
     while let Some(object) = json_object(&mut rest) {
         out.push(object);
@@ -129,7 +141,7 @@ fn sections(text: &str) -> Result<Vec<(Section<'_>, Document)>, String> {
             section.take(first.len() + "\n\u{feff}".len());
         }
         check_characters(section.text)?;
-        let mut reader = Reader::new(section.text, section.line);
+        let mut reader = Reader { has_strict_booleans, ..Reader::new(section.text, section.line) };
         (reader.aliased, reader.anchored) = used;
         let value = reader.document()?;
         reader.events.expect_end().map_err(|error| match section.text.contains("\r---") {

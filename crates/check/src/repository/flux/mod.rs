@@ -2,6 +2,7 @@
 
 mod apply;
 mod artifact;
+mod decoding;
 mod dependencies;
 mod ignore;
 mod installation;
@@ -11,6 +12,7 @@ mod scan;
 
 pub(super) use apply::{Unset, finish, missing_sources, report_variables};
 pub(super) use artifact::Artifact;
+pub(super) use decoding::rewrite;
 pub(super) use dependencies::check_references;
 pub(super) use ignore::{Ignore, RuleFiles};
 pub(super) use installation::Installation;

@@ -33,8 +33,7 @@ pub(in crate::repository) fn release(
         values,
         ignore: reader.ignore.take(),
         packaging: reader.packaging.take(),
-        // Release 0.4.0 documents that a duplicate key or object is a warning.
-        is_kustomized: context.follows_all(),
+        is_kustomized: true,
         ..declared
     };
     for (index, entry) in list(spec, &["valuesFrom"]).iter().enumerate() {

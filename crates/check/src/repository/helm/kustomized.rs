@@ -1,9 +1,26 @@
-//! The output of a chart that Helm accepts and kustomize does not. Flux passes every release through kustomize to label it.
+//! How kustomize reads the output of a chart, and what it refuses. Flux passes every release through kustomize to label it.
 
-use super::Release;
-use crate::input::{Manifest, is_namespaced};
+use super::{Release, locate};
+use crate::finding::Finding;
+use crate::input::{Manifest, file, is_namespaced};
 use crate::inventory::Tool;
 use std::collections::HashSet;
+
+/// Returns the objects in Helm's output, with the types that their values have when they are applied.
+pub(super) fn objects(release: &Release, output: &[u8]) -> Result<Vec<Manifest>, Finding> {
+    let direct = file::output("the output", output)?;
+    if !release.is_kustomized {
+        return Ok(direct);
+    }
+    let pairs = direct.into_iter().zip(file::output_for_kustomize("the output", output)?);
+    Ok(pairs.map(|(direct, passed)| if is_passed(release, &direct) { passed } else { direct }).collect())
+}
+
+/// Returns whether kustomize reads an object. Flux applies `crds` directly, and only its recent versions pass hooks on.
+fn is_passed(release: &Release, manifest: &Manifest) -> bool {
+    let is_direct = || locate::is_chart_crd(manifest) || manifest.value.annotation("helm.sh/hook").is_some();
+    release.is_kustomized && !(release.builder() == Some(Tool::Flux) && is_direct())
+}
 
 /// Reads the objects of one release in turn.
 #[derive(Default)]
@@ -12,13 +29,11 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// Returns why kustomize fails on an object, which must not have its release's namespace yet.
+    /// Returns why kustomize fails on an object, which must still be as Helm has printed it.
     pub fn refusal(&mut self, release: &Release, manifest: &Manifest) -> Option<String> {
         let object = &manifest.value;
         let is_of_flux = release.builder() == Some(Tool::Flux);
-        // Only recent versions of Flux pass hooks on.
-        let is_skipped = is_of_flux && (manifest.is_chart_crd || object.annotation("helm.sh/hook").is_some());
-        if !release.is_kustomized || is_skipped {
+        if !is_passed(release, manifest) {
             return None;
         }
         let namespace = match object.namespace() {

@@ -31,14 +31,14 @@ pub(super) fn add(
     let secret_values = Vec::from_iter(texts.filter(|text| !release.name.contains(text)).map(str::to_owned));
     let (mut templates, mut kustomize) = (HashMap::new(), kustomized::Reader::default());
     manifests.retain_mut(|manifest| {
-        // The first step is the chart's name. A packed chart has no file to point to.
-        let name = source_comment(manifest).and_then(|source| Some(source.split_once('/')?.1)).unwrap_or_default();
+        // Release 0.4.0 documents that a duplicate key or object is a warning.
+        let refusal = kustomize.refusal(release, manifest).filter(|_| context.follows_all());
+        manifest.is_chart_crd = is_chart_crd(manifest);
+        // A packed chart has no file to point to.
+        let name = path_in_chart(manifest);
         let template = release.directory().map(|root| root.join(name)).filter(|path| path.is_file());
-        let is_in_crds = is_in_crds(name);
-        // Helm names such a file only before its first document.
-        let is_chart_crd = is_in_crds || name.is_empty() && is_crd(&manifest.value);
         // These files are not templates. Unless a release deploys them, they are read like any others.
-        let plain = template.clone().filter(|path| is_in_crds && context.names.is_checked(path));
+        let plain = template.clone().filter(|path| is_in_crds(name) && context.names.is_checked(path));
         let is_plain = plain.is_some() && release.owner.is_none();
         build.covered.extend(plain.filter(|_| !is_plain).map(paths::canonical));
         let path = template.or_else(|| Some(release.directory()?.join("Chart.yaml")));
@@ -53,8 +53,6 @@ pub(super) fn add(
         manifest.versions = vec![version];
         manifest.unknowns = release.unknowns.clone();
         manifest.is_of_release = release.owner.is_some() || release.is_inferred;
-        manifest.is_chart_crd = is_chart_crd;
-        let refusal = kustomize.refusal(release, manifest);
         manifest.conceal_in_names(&secret_values);
         if let Some(message) = refusal.filter(|_| !is_excluded(Path::new(manifest.file()), context.omitted())) {
             let severity = if release.lacks_values() { Severity::Warning } else { Severity::Error };
@@ -71,6 +69,17 @@ pub(super) fn add(
     let severity = |finding: &Finding| if context.sources.reviews { finding.severity } else { release.gap_severity() };
     build.findings.extend(repeated.map(|finding| Finding { severity: severity(&finding), ..finding }));
     build.manifests = manifests;
+}
+
+/// Returns the file that Helm names for an object, without the first step, which is the chart's name.
+fn path_in_chart(manifest: &Manifest) -> &str {
+    source_comment(manifest).and_then(|source| Some(source.split_once('/')?.1)).unwrap_or_default()
+}
+
+/// Returns whether an object of Helm's output comes from `crds`. Helm names such a file only before its first document.
+pub(super) fn is_chart_crd(manifest: &Manifest) -> bool {
+    let path = path_in_chart(manifest);
+    is_in_crds(path) || path.is_empty() && is_crd(&manifest.value)
 }
 
 /// Returns whether a path in a chart is in its `crds` directory, or in that of a dependency.

@@ -91,7 +91,7 @@ pub(super) struct Release {
     pub common_metadata: Option<Value>,
     /// Kustomizations that are applied to the output in turn.
     pub post_renderers: Vec<Value>,
-    /// Whether kustomize reads the output, and fails the release on what it cannot read.
+    /// Whether kustomize reads the output.
     pub is_kustomized: bool,
     /// `None` if no object deploys the chart.
     pub owner: Option<Owner>,

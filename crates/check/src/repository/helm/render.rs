@@ -3,12 +3,13 @@
 use super::flow::ClusterFact;
 use super::stage::{self, Stager};
 use super::{
-    Location, Release, Values, actions, capabilities, contents, failure, locate, lookup, record, remote, revision,
+    Location, Release, Values, actions, capabilities, contents, failure, kustomized, locate, lookup, record, remote,
+    revision,
 };
 use crate::coverage::Gap;
 use crate::credentials;
 use crate::finding::{Finding, Severity};
-use crate::input::{Manifest, file, files, qualified_name};
+use crate::input::{Manifest, files, qualified_name};
 use crate::inventory::phase::Phase;
 use crate::inventory::{Opaque, Packaging, Tool, has_keep_policy};
 use crate::repository::fields::{add_metadata, entries, list};
@@ -312,7 +313,7 @@ impl<'a> Rendering<'a> {
             let remedy = "run `helm dependency build` or `stanchion charts pull`";
             self.gap(Gap::ChartNotCached, &format!("dependencies that are not in charts/ ({names}); {remedy}"));
         }
-        match output.map(|output| file::output("the output", &output)) {
+        match output.map(|output| kustomized::objects(release, &output)) {
             Ok(Ok(manifests)) => return self.post_render(manifests),
             Ok(Err(finding)) => self.report(Severity::Unreadable, &format!("helm failed: {}", finding.message)),
             Err(RunError::Failed(cause)) if !self.missing.is_empty() && !failure::is_syntax_error(&cause) => {

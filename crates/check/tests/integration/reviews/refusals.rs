@@ -153,3 +153,45 @@ fn the_kustomizations_that_argo_cd_cannot_build_are_errors() {
         expect(&report, r#""severity":"error""#, is_refused);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn words_such_as_off_are_strings_where_kustomize_reads_a_chart() {
+    let application = APPLICATION.replace("path: apps", "path: chart");
+    let hook = CONFIG_MAP.replace("settings", "settings, annotations: {helm.sh/hook: pre-upgrade}");
+    for (deployer, object, field, is_rejected) in [
+        (RELEASE, CONFIG_MAP, "data: {mode: off}", false),
+        (RELEASE, CONFIG_MAP, "data: {mode: false}", true),
+        (RELEASE, CONFIG_MAP, "immutable: no", true),
+        (RELEASE, &hook, "data: {mode: off}", true),
+        (&application, CONFIG_MAP, "data: {mode: off}", true),
+        (&application, CONFIG_MAP, "immutable: no", false),
+    ] {
+        let edited = format!("{object}{field}");
+        let report = review(&[CHART, ("deployer.yaml", deployer), (TEMPLATE, object)], &[(TEMPLATE, &edited)]);
+        expect(&report, r#""severity":"error""#, is_rejected);
+    }
+    for (field, is_rejected) in [("data: {mode: off}", false), ("immutable: no", true)] {
+        let report = review_inflation("", "", &format!("{CONFIG_MAP}{field}"));
+        expect(&report, r#""severity":"error""#, is_rejected);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_accepts_more_than_kustomize_only_in_the_top_kustomization() {
+    let (top, base) = ("apps/kustomization.yaml", "apps/base/kustomization.yaml");
+    let files =
+        [("flux.yaml", FLUX), (top, "resources: [base]"), (base, "resources: [a.yaml]"), ("apps/base/a.yaml", CLAIM)];
+    for (field, warning) in [
+        ("images: [{name: web, newTag: 1.10}]", "quote this value"),
+        ("labels: [{pairs: {backup: true}}]", "quote this value"),
+        ("nameprefixes: a", "Flux ignores the unknown field"),
+    ] {
+        let report = review(&files, &[(top, &format!("resources: [base]\n{field}"))]);
+        assert_eq!(severities(&report, warning), ["warning"], "{report}");
+        expect(&report, r#""severity":"error""#, false);
+        expect(&review(&files, &[(base, &format!("resources: [a.yaml]\n{field}"))]), r#""severity":"error""#, true);
+    }
+    expect(&review(&files, &[(top, "resource: [base]")]), "data loss", true);
+}
