@@ -5,6 +5,7 @@ mod build;
 mod build_options;
 mod cache;
 mod clusters;
+mod definitions;
 mod deployments;
 mod duplicates;
 mod envsubst;
@@ -35,6 +36,7 @@ mod vela;
 pub(crate) mod wildcard;
 mod work_tree;
 
+pub use definitions::SAVED_HEADER;
 pub(crate) use flux::applies_releases;
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
@@ -70,8 +72,10 @@ pub struct Sources {
     pub paths: Vec<PathBuf>,
     /// Patterns of the paths to leave out.
     pub exclude: Vec<Pattern>,
-    /// Directories to leave out, such as those with schemas or with another revision.
+    /// Directories to leave out, because they have another revision.
     pub reserved: Vec<PathBuf>,
+    /// The locations of schemas, whose files are not validated.
+    pub schemas: Vec<PathBuf>,
     /// The kinds to leave out, each as `Kind` or `apiVersion/Kind`.
     pub skip_kinds: Vec<String>,
     /// Values of variables that the repository does not define.
@@ -102,6 +106,13 @@ pub struct Sources {
     pub semantics: runtime::internal::Semantics,
     /// The canonical top of the work tree, if a review compares all of its files and not only those in `paths`.
     pub work_tree: Option<PathBuf>,
+}
+
+impl Sources {
+    /// Returns the canonical paths below which no file is a root.
+    fn set_aside(&self) -> Vec<PathBuf> {
+        self.reserved.iter().chain(&self.schemas).flat_map(|path| path.canonicalize()).collect()
+    }
 }
 
 /// A chart and the settings of one release.
@@ -224,7 +235,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         first_kustomization: String::new(),
         custom_types: Default::default(),
     };
-    let selection = select(&context);
+    let (selection, schemas) = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
     let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
     let mut removed = Vec::new();
@@ -244,6 +255,8 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         build.opaque(Opaque::Build, vec![unreadable.file.as_str().into()]);
     }
     let mut skipped = if sources.reviews { take_excluded(&mut build, &sources.exclude) } else { Vec::new() };
+    let unused = schemas.iter().filter(|file| sources.reviews && !build.covers(file));
+    skipped.extend(unused.flat_map(definitions::leftovers));
     if !build.manifests.is_empty() {
         // Plain files come first, in the order in which they were selected.
         let names = selection.files.iter().map(|file| file.path.display().to_string());
@@ -359,12 +372,13 @@ impl Chart {
     }
 }
 
-fn select(context: &Context<'_>) -> Selection {
+/// Returns the contents of the checked paths, and apart from them the files of schemas.
+fn select(context: &Context<'_>) -> (Selection, Vec<File>) {
     let sources = context.sources;
     let mut selection = files::select(&sources.paths, &sources.exclude);
     let canonical =
         |paths: &[PathBuf]| -> Vec<_> { paths.iter().filter_map(|path| path.canonicalize().ok()).collect() };
-    let mut reserved = canonical(&sources.reserved);
+    let mut reserved = sources.set_aside();
     reserved.retain(|directory| !canonical(&sources.paths).iter().any(|named| named.starts_with(directory)));
     if sources.reviews {
         let mut optional = selection.files.iter().filter(|file| file.is_optional);
@@ -373,13 +387,17 @@ fn select(context: &Context<'_>) -> Selection {
             selection.findings.push(Finding::in_file(Severity::Note, &first.path.display().to_string(), 0, message));
         }
     }
+    let mut schemas = Vec::new();
     if !reserved.is_empty() || sources.reviews {
         let is_reserved = |path: &Path| {
             let is_left_out =
                 |path: PathBuf| reserved.iter().any(|it| path.starts_with(it)) || context.is_ignored(&path);
             path.canonicalize().is_ok_and(is_left_out)
         };
-        selection.files.retain(|file| !file.is_optional || !is_reserved(&file.path));
+        let locations = canonical(&sources.schemas);
+        let is_schema = |path: PathBuf| locations.iter().any(|it| path.starts_with(it)) && !context.is_ignored(&path);
+        let removed = selection.files.extract_if(.., |file| file.is_optional && is_reserved(&file.path));
+        schemas.extend(removed.filter(|file| is_schema(file.canonical())));
         let Selection { kustomizations, charts, templates, jsonnet, .. } = &mut selection;
         for files in [kustomizations, charts, templates, jsonnet] {
             files.retain(|file| !is_reserved(file));
@@ -387,7 +405,7 @@ fn select(context: &Context<'_>) -> Selection {
     }
     let is_configuration = |file: &File| file.is_optional && CONFIGURATION_FILES.contains(&files::name(&file.path));
     selection.files.retain(|file| !is_configuration(file));
-    selection
+    (selection, schemas)
 }
 
 fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<Manifest>, Finding>]) -> Built {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 /// files and the charts that the deployed builds have read. An excluded file is listed only if it is read, or if it has
 /// or configures a deployer of the checked paths.
 pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
-    let reserved: Vec<PathBuf> = context.sources.reserved.iter().flat_map(|path| path.canonicalize()).collect();
+    let reserved = context.sources.set_aside();
     let mut found: BTreeSet<PathBuf> = read.iter().filter(|path| path.is_file()).cloned().collect();
     let mut pending =
         context.sources.work_tree.clone().map_or_else(|| context.names.checked().to_vec(), |top| vec![top]);

@@ -174,6 +174,7 @@ impl Revision {
         let mut sources = Sources {
             paths: all(&current.paths),
             reserved: all(&current.reserved),
+            schemas: all(&current.schemas),
             values: all(&current.values),
             work_tree: Some(self.copy.clone()),
             ..current.clone()

@@ -115,7 +115,8 @@ impl SourceArgs {
         Sources {
             paths: if paths.is_empty() { file.paths } else { paths },
             exclude: file.exclude.into_iter().chain(self.exclude).map(exclusion).collect(),
-            reserved: settings.schemas.clone(),
+            reserved: Vec::new(),
+            schemas: settings.schemas.clone(),
             skip_kinds: [file.skip_kinds, self.skip_kinds].concat(),
             variables: file.variables.into_iter().chain(self.variable).collect(),
             charts: file.charts,

@@ -4,13 +4,13 @@
 //! not match, and is never replaced or removed.
 
 use super::snapshot::Snapshot;
+use check::internal::SAVED_HEADER;
 use object::yaml;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-const HEADER: &str = "# Written by `stanchion schemas save`, checksum ";
 /// Leaves room for a suffix within the 255 bytes of a file name.
 const MAX_STEM: usize = 200;
 
@@ -71,7 +71,7 @@ fn file_name(name: &str) -> String {
 }
 
 fn signed(name: &str, body: &str) -> String {
-    format!("{HEADER}{:08x}\n{body}", crc32fast::hash(format!("{name}\n{body}").as_bytes()))
+    format!("{SAVED_HEADER}{:08x}\n{body}", crc32fast::hash(format!("{name}\n{body}").as_bytes()))
 }
 
 fn is_ours(root: &Path, name: &str) -> bool {

@@ -70,3 +70,16 @@ fn the_unknown_objects_of_a_leftover_may_hold_data() {
     let report = review(&[&deployed[..], &files].concat(), &enabled);
     assert_eq!(severities(&report, "not compared"), ["note"], "{report}");
 }
+
+#[test]
+fn a_crd_among_the_schemas_in_a_checked_directory_may_be_deployed() {
+    let saved = format!("{}0\n{WIDGETS}", check::internal::SAVED_HEADER);
+    let renamed = WIDGETS.replace("kind: Widget", "kind: Widget, shortNames: [w]");
+    for (old, new, is_lost) in [(WIDGETS, "", true), (WIDGETS, &renamed, false), (&saved, "", false)] {
+        let roots = [old, new].map(|text| repository(&[("a.yaml", CONFIG_MAP), ("crds/widgets.yaml", text)]));
+        let with_schemas = |root: &TempDir| Sources { schemas: vec![root.path().join("crds")], ..sources(root.path()) };
+        let report = compare_sources(roots.each_ref().map(with_schemas));
+        expect(&report, "deletes its custom resources", is_lost);
+        expect(&report, r#""severity":"warning""#, is_lost);
+    }
+}

@@ -101,6 +101,7 @@ fn sources(root: &Path) -> Sources {
         paths: vec![root.to_owned()],
         exclude: Vec::new(),
         reserved: Vec::new(),
+        schemas: Vec::new(),
         skip_kinds: Vec::new(),
         variables: Default::default(),
         charts: Vec::new(),
