@@ -11,6 +11,7 @@ use crate::unknown::{contains_placeholder, mark_outdated, may_be};
 use keeper::ObjectKey;
 use keeper::prune::{Rules, has_claims};
 use object::Value;
+use object::selector::Labels;
 
 const RECLAIM_POLICY: [&str; 2] = ["spec", "persistentVolumeReclaimPolicy"];
 const RETENTION_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
@@ -89,7 +90,7 @@ pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, sett
         let Some((previous, current)) = renderings.before(before).zip(renderings.after(after)) else {
             return Some(Loss::Unknown);
         };
-        // A preview does not show in which clusters an object is.
+        // A preview does not show in which clusters an object is, or whether its step runs.
         if placement(old) != placement(new) && !lost_objects(&previous, &[]).is_empty() {
             return Some(Loss::Unknown);
         }
@@ -108,14 +109,17 @@ pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, sett
 
 /// Returns the loss from rendering a Secret again, whether or not its two versions differ here.
 pub(super) fn of_regeneration(before: &Entry, after: &Entry, operation: Operation) -> Option<Loss> {
-    let is_replaced = after.manifest.is_regenerated
-        && after.has_password()
+    let is_fixed = before.has_password() && !after.manifest.has_generated_data;
+    let is_replaced = (is_fixed || after.manifest.is_regenerated && after.has_password())
         && !after.deployer.runs_as_hook(&after.manifest.value)
         && (operation == Operation::Install || before.deployer.is_upgraded_to(after.deployer))
         && !Retained::of(after.deployer, &after.manifest.value).keeps_data();
     let rollout = if operation == Operation::Install { "installation" } else { "upgrade" };
-    is_replaced.then(|| {
-        Loss::Data(format!("its chart generates new values in each {rollout}, which replace the present ones"))
+    is_replaced.then(|| match is_fixed {
+        true => Loss::Data("its chart no longer generates its values, so the present ones are replaced".to_owned()),
+        false => {
+            Loss::Data(format!("its chart generates new values in each {rollout}, which replace the present ones"))
+        }
     })
 }
 
@@ -199,6 +203,18 @@ pub(super) fn may_create_data(object: &Value) -> bool {
     }
 }
 
+/// Returns whether a resource selects a Namespace or a Tenant only in its previous version, and so may prune its objects there.
+pub(super) fn is_deselected(resource: &Value, old: &Value, new: &Value) -> bool {
+    let key = match type_of(old) {
+        ("", _, "Namespace") => "namespaceSelector",
+        (tenancy::api::GROUP, _, "Tenant") => "tenantSelector",
+        _ => return false,
+    };
+    let written = nodes(resource, |_, _| false).filter(|(name, _)| *name == key);
+    let mut selectors = written.flat_map(|(_, selector)| Labels::from_object(selector));
+    selectors.any(|selector| selector.matches_object(old) && !selector.matches_object(new))
+}
+
 /// Returns whether deleting an object can destroy data: its own, that of its operator, or that of the objects that it deploys.
 pub(crate) fn is_at_stake(object: &Value) -> bool {
     data_in(object).is_some()
@@ -257,11 +273,12 @@ fn describes_objects(spec: &Value, object: &Value) -> bool {
     entries(spec, &[]).any(|(key, _)| is_source(key)) || data_in(object).is_none() && has_data(spec)
 }
 
-/// Returns the policies and the steps of an Application that select its clusters.
+/// Returns the policies and the steps of an Application that decide whether and where its components are applied.
 fn placement(application: &Value) -> Vec<&Value> {
     let parts =
         list(application, &["spec", "policies"]).iter().chain(list(application, &["spec", "workflow", "steps"]));
-    parts.filter(|part| ["topology", "env-binding", "deploy", "step-group"].contains(&text(part, &["type"]))).collect()
+    let kinds = ["topology", "env-binding", "deploy", "step-group"];
+    parts.filter(|part| kinds.contains(&text(part, &["type"])) || part.get("if").is_some()).collect()
 }
 
 /// Returns whether an update changes how Argo CD builds or tracks objects, or edits a policy or a workflow that KubeVela

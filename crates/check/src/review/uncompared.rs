@@ -3,7 +3,7 @@
 //! A change counts as compared only with a proof. No build lists the inputs that matter to its unknown objects. Instead,
 //! every edit of a deployer with unknown objects counts, and so does every changed file that no build has read.
 
-use super::edits::{Edit, EditKind, Edits, changed_fields};
+use super::edits::{Edit, EditKind, Edits, changed_fields, shares_objects};
 use super::fate::{Fate, Successors};
 use super::{Review, harmless, key, loss, volumes};
 use crate::finding::{Finding, Severity};
@@ -77,9 +77,17 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
     found.extend(of_settings(review, successors));
     let mut controllers =
         Vec::from_iter(review.new.entries.iter().filter(|it| loss::may_create_data(&it.manifest.value)));
+    let pairs = review.new.entries.iter().enumerate().filter_map(|(at, new)| Some((review.previous(at)?, new)));
+    let labels = |entry: &Entry<'a>| entry.manifest.value.at(&["metadata", "labels"]);
+    let relabelled = Vec::from_iter(pairs.filter(|(old, new)| labels(old) != labels(new)));
     for entry in &controllers {
-        if !edits.used_by(&entry.manifest.value, &entry.deployer.site).is_empty() {
-            found.push(of_controller(entry, &entry.deployer.site));
+        let (object, site) = (&entry.manifest.value, &entry.deployer.site);
+        let is_deselected = |(old, new): &(&Entry, &Entry)| {
+            shares_objects(site, &new.deployer.site)
+                && loss::is_deselected(object, &old.manifest.value, &new.manifest.value)
+        };
+        if !edits.used_by(object, site).is_empty() || relabelled.iter().any(is_deselected) {
+            found.push(of_controller(entry, site));
         }
     }
     controllers.retain(|entry| !entry.deployer.is_unused());

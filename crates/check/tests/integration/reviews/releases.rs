@@ -306,3 +306,18 @@ fn each_input_of_a_release_causes_an_upgrade_although_the_rendering_is_cached() 
         expect(&compare_sources(roots.each_ref().map(cached)), "generates new values", is_upgraded);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_fixed_value_replaces_a_generated_password() {
+    let secret = "apiVersion: v1
+kind: Secret
+metadata: {name: s}
+stringData: {password: x{{ .Values.password | default (randAlphaNum 16) }} }";
+    for deployer in [RELEASE, &APPLICATION.replace("path: apps", "path: chart")] {
+        for (old, is_lost) in [("password: ''", true), ("password: earlier", false)] {
+            let files = [CHART, ("deployer.yaml", deployer), (TEMPLATE, secret), ("chart/values.yaml", old)];
+            expect(&review(&files, &[("chart/values.yaml", "password: fixed")]), "data loss", is_lost);
+        }
+    }
+}

@@ -468,3 +468,47 @@ fn a_path_of_another_repository_reads_no_file_of_this_one() {
         assert_eq!(severities(&report, "no deployed build reads"), [expected], "{deployer}: {report}");
     }
 }
+
+#[test]
+fn a_tenant_resource_prunes_its_data_where_a_label_no_longer_matches() {
+    let resource = format!(
+        "apiVersion: capsule.clastix.io/v1beta2
+kind: TenantResource
+metadata: {{name: volumes, namespace: shop}}
+spec:
+  resyncPeriod: 60s
+  resources:
+  - namespaceSelector: {{matchLabels: {{storage: shared}}}}
+    rawItems: [{{{}}}]",
+        CLAIM.trim().replace('\n', ", ")
+    );
+    let namespace =
+        |labels| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: a, labels: {{{labels}}}}}}}");
+    for (old, new, is_unknown) in [
+        ("storage: shared", "", true),
+        ("storage: shared", "storage: shared, team: a", false),
+        ("team: a", "storage: shared", false),
+    ] {
+        let files = [("resource.yaml", &*resource), ("namespace.yaml", &namespace(old))];
+        expect(&review(&files, &[("namespace.yaml", &namespace(new))]), "not compared", is_unknown);
+    }
+}
+
+#[test]
+fn a_step_that_gains_a_condition_may_stop_applying_its_data() {
+    let application = |fields: &str| {
+        let claim = CLAIM.trim().replace('\n', ", ");
+        format!(
+            "apiVersion: core.oam.dev/v1beta1
+kind: Application
+metadata: {{name: shop}}
+spec:
+  components: [{{name: db, type: k8s-objects, properties: {{objects: [{{{claim}}}]}}}}]
+  workflow: {{steps: [{{name: db, type: apply-component, properties: {{component: db}}, {fields}}}]}}"
+        )
+    };
+    for (fields, is_unknown) in [("if: 'false'", true), ("timeout: 1m", false)] {
+        let report = review(&[("a.yaml", &application(""))], &[("a.yaml", &application(fields))]);
+        expect(&report, "not compared", is_unknown);
+    }
+}
