@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -725,6 +726,45 @@ def test_an_upgrade_needs_an_earlier_version_that_works(work: Path) -> None:
 def test_a_timer_is_noticed_within_the_patience(work: Path) -> None:
     expect(derive(work, 2, "timer", None, "--patience=9s"), "the operator changed ConfigMap default/db after `small.yaml` had settled")
     expect(derive(work, 1, "sweeps-late", {"type": "restart"}, "--patience=5s"), "Secret default/db is deleted")
+
+
+def test_an_interrupted_exploration_does_not_blame_the_time(work: Path) -> None:
+    for name in ["INT", "TERM"]:
+        # The three undisturbed runs come first, so the fourth process belongs to a perturbation.
+        starts = work / name
+        operator = f"echo >>{starts}; [ $(wc -l <{starts}) -lt 4 ] || kill -{name} $(cat {work}/pid); exec ./settings.py"
+        command = [*EXPLORE, f"--output-dir={work}", f"--operator={operator}", "small.yaml"]
+        result = subprocess.run(["sh", "-c", f'echo $$ >{work}/pid; exec "$@"', "sh", *command], cwd=HERE, capture_output=True, text=True, check=False)
+        assert result.returncode == 130 and "time" not in result.stdout + result.stderr, result
+        expect(result.stdout, "did not run, because the exploration ended early")
+        expect(result.stderr, "the exploration was interrupted")
+
+
+def test_the_time_limit_ends_a_setup_that_waits_for_a_webhook(work: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        rule = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"], "operations": ["CREATE"]}
+        webhook = {"name": "a.example.com", "clientConfig": {"url": f"https://127.0.0.1:{silent.getsockname()[1]}"}, "rules": [rule]}
+        webhook |= {"timeoutSeconds": 30, "sideEffects": "None", "admissionReviewVersions": ["v1"]}
+        configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "a"}}
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}}
+        (work / "setup.yaml").write_text(f"{json.dumps(configuration | {'webhooks': [webhook]})}\n---\n{json.dumps(secret)}")
+        result = explore(work, 2, "--operator=./settings.py", f"--setup={work}/setup.yaml", "--time=3s", "small.yaml")
+    expect(result.stderr, "the undisturbed runs did not finish; raise --time")
+
+
+def test_a_time_limit_that_ends_before_any_run_is_named(work: Path) -> None:
+    expect(explore(work, 2, "--operator=./settings.py", "--time=1ns", "small.yaml").stderr, "--time ended before the first run")
+    expect(explore_project(work, 2, {}, "--operator=true", "--time=1ns").stderr, "--time ended during the build of the project")
+
+
+def test_only_the_text_omits_hints(work: Path) -> None:
+    # Each further name of the file is a step without an effect.
+    scenario = {"operator": "./settings.py", "steps": ["./" * number + "small.yaml" for number in range(13)]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["restart"]}}))
+    text, report, junit = (explore(work, 0, f"--replay={work}/replay", f"-o{format}").stdout for format in ["text", "json", "junit"])
+    count = len(json.loads(report)["hints"])
+    assert text.count("Hint: ") == 10 and junit.count("Hint: ") == count > 11, text
+    expect(text, f"({count - 10} more hints, which -o json lists)")
 
 
 def passes(test: Callable[[Path], None]) -> bool:

@@ -37,7 +37,7 @@ pub struct Report {
     pub tested: usize,
     /// The perturbations whose write did not occur, or whose next step could not be taken early.
     pub inapplicable: Vec<String>,
-    /// The number of perturbations for which no time was left.
+    /// The number of perturbations for which no time was left, or before which the exploration has ended.
     pub not_run: usize,
     /// The fields that differ between undisturbed runs, and whose values are not compared.
     pub masked: BTreeSet<String>,

@@ -113,6 +113,16 @@ impl Runner<'_> {
         }
     }
 
+    /// Waits until the exploration has to end, and returns the reason.
+    async fn end(&self) -> Error {
+        loop {
+            if let Err(reason) = self.check_end() {
+                return reason;
+            }
+            tokio::time::sleep(TICK).await;
+        }
+    }
+
     /// Runs the steps until the operator stays the leader. On a loaded machine, the server can answer too late for that.
     fn record(
         &self,
@@ -168,7 +178,11 @@ impl Runner<'_> {
                 deleted_child: None,
                 hints: Vec::new(),
             };
-            let outcome = run.execute(hold).await;
+            // A request of the run itself, such as one of the setup, can wait for a webhook for longer than --time.
+            let outcome = tokio::select! {
+                outcome = run.execute(hold) => outcome,
+                reason = self.end() => return Err(reason),
+            };
             let unserved_webhooks = match &run.endpoint {
                 Some(endpoint) if trial.is_none() && outcome.is_ok() => {
                     endpoint.unserved(&run.webhook_calls, &run.cluster.client).await.map_err(Error::Rig)?
@@ -610,7 +624,6 @@ impl Run<'_> {
     }
 
     async fn tick(&mut self) -> Result<(), Stop> {
-        self.runner.check_end()?;
         self.check_user()?;
         let has_stepped = self.user.advance(&self.cluster)?;
         self.runner.products.finish_deletions(&self.cluster).await;

@@ -19,6 +19,9 @@ pub struct Outcome {
     pub hints: BTreeSet<String>,
     /// The fields of the custom resources, as `KIND:FIELD`, if edits were generated.
     pub fields: BTreeMap<String, Coverage>,
+    /// Whether a signal or an error has ended the exploration, so that the remaining work did not depend on the time.
+    #[serde(skip)]
+    pub has_ended_early: bool,
 }
 
 /// The result of an exploration.

@@ -227,13 +227,17 @@ impl Search<'_> {
             Err(error) if error.is_out_of_time() => Err(error),
             Err(error) => return Err(error),
         };
-        let is_interrupted = result.is_err();
+        self.outcome.lock().has_ended_early = result.is_err();
         match result {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
             Err(error) if error.is_out_of_time() => {
-                let message = "no perturbation was tested, because the undisturbed runs did not finish; raise --time";
-                self.doubt(None, message.to_owned());
+                let cause = match self.runner.runs.load(Ordering::Relaxed) {
+                    0 if self.checks.project => "--time ended during the build of the project",
+                    0 => "--time ended before the first run",
+                    _ => "the undisturbed runs did not finish",
+                };
+                self.doubt(None, format!("no perturbation was tested, because {cause}; raise --time"));
             }
             Err(error) if error.is_lost_election() => self.doubt(None, error.to_string()),
             Err(error) => return Err(error),
@@ -250,7 +254,7 @@ impl Search<'_> {
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
         report.findings.iter().try_for_each(Finding::mask_files)?;
         let shortfall = shortfall(report, self.extras.into_inner(), self.unfinished.into_inner());
-        if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !is_interrupted) {
+        if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
             outcome.doubt(doubt, &self.checks.accept);
         }
         Ok(outcome)

@@ -6,6 +6,7 @@ use crate::terminal::{note, say};
 use crate::trace::counted;
 use ::explore::{Coverage, Finding, Outcome, Report, Verdict};
 use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -13,6 +14,8 @@ use store::durable::AtomicFile;
 
 /// The number of further symptoms and perturbations that the text shows for a finding.
 const LISTED: usize = 3;
+/// The number of hints that the text shows.
+const LISTED_HINTS: usize = 10;
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(super) enum Format {
@@ -128,11 +131,14 @@ fn listed(lines: impl ExactSizeIterator<Item = String>, noun: &str) -> Vec<Strin
     lines.take(LISTED).chain((rest > 0).then(|| format!("({})", counted(rest, noun)))).collect()
 }
 
-fn coverage(report: &Report) -> String {
+fn coverage(outcome: &Outcome) -> String {
+    let report = &outcome.report;
+    let not_run = match outcome.has_ended_early {
+        true => "did not run, because the exploration ended early",
+        false => "did not fit in the time",
+    };
     let mut text = format!("Tested {} of {}", report.tested, counted(report.planned as u64, "perturbation"));
-    for (count, reason) in
-        [(report.inapplicable.len(), "could not be injected"), (report.not_run, "did not fit in the time")]
-    {
+    for (count, reason) in [(report.inapplicable.len(), "could not be injected"), (report.not_run, not_run)] {
         text.extend((count > 0).then(|| format!("; {count} {reason}")));
     }
     if !report.masked.is_empty() {
@@ -158,10 +164,31 @@ fn field_coverage(outcome: &Outcome) -> Option<String> {
         .then(|| format!("Edited {edited} of {fields}, which -o json lists{}.", parts.collect::<String>()))
 }
 
-/// Returns the hints and the coverage.
-fn summary(outcome: &Outcome) -> String {
-    let hints = outcome.hints.iter().map(|hint| format!("Hint: {hint}."));
-    hints.chain(field_coverage(outcome)).chain([coverage(&outcome.report)]).collect::<Vec<_>>().join("\n")
+/// Selects at most `limit` hints, in order. Generated edits repeat a few sentences with other steps, so each sentence
+/// gets a place before any gets another one.
+fn select_hints(hints: &BTreeSet<String>, limit: usize) -> BTreeSet<&str> {
+    let mut occurrences = BTreeMap::<String, usize>::new();
+    let mut ranked = Vec::new();
+    for hint in hints {
+        let without_steps: String = hint.split('`').step_by(2).collect();
+        let opening = without_steps.split(':').next().unwrap_or_default();
+        let occurrence = occurrences.entry(opening.to_owned()).or_default();
+        *occurrence += 1;
+        ranked.push((*occurrence, hint.as_str()));
+    }
+    ranked.sort_unstable();
+    ranked.into_iter().take(limit).map(|(_, hint)| hint).collect()
+}
+
+/// Returns at most `max_hints` hints, and the coverage.
+fn summary(outcome: &Outcome, max_hints: usize) -> String {
+    let hints = select_hints(&outcome.hints, max_hints);
+    let omitted = (outcome.hints.len() - hints.len()) as u64;
+    let mut lines = Vec::from_iter(hints.iter().map(|hint| format!("Hint: {hint}.")));
+    lines.extend((omitted > 0).then(|| format!("({}, which -o json lists)", counted(omitted, "more hint"))));
+    lines.extend(field_coverage(outcome));
+    lines.push(coverage(outcome));
+    lines.join("\n")
 }
 
 fn print_text(outcome: &Outcome, findings: &[Saved<'_>]) {
@@ -171,7 +198,7 @@ fn print_text(outcome: &Outcome, findings: &[Saved<'_>]) {
         Verdict::Pass | Verdict::Findings => say!("{} in {runs}", counted(findings.len() as u64, "finding")),
     }
     findings.iter().for_each(|saved| say!("\n{}\n  {}", saved.finding.summary, saved.details().join("\n  ")));
-    say!("\n{}", summary(outcome));
+    say!("\n{}", summary(outcome, LISTED_HINTS));
 }
 
 fn print_json(outcome: &Outcome, findings: &[Saved<'_>]) {
@@ -195,8 +222,8 @@ fn print_junit(outcome: &Outcome, findings: &[Saved<'_>]) {
         case(&summary, format!(r#"<failure message="{summary}">{details}</failure>"#));
     }
     let warnings: String = outcome.report.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
-    let output =
-        format!("<system-out>{}</system-out><system-err>{}</system-err>", xml(&summary(outcome)), xml(&warnings));
+    let summary = summary(outcome, usize::MAX);
+    let output = format!("<system-out>{}</system-out><system-err>{}</system-err>", xml(&summary), xml(&warnings));
     case("coverage", error.unwrap_or_default() + &output);
     say!("</testsuite></testsuites>");
 }
@@ -208,4 +235,19 @@ fn unwritable(directory: &Path, error: &dyn std::fmt::Display) -> Failure {
 /// Escapes markup. Printing escapes the control characters.
 fn xml(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frequent_hint_does_not_displace_another() {
+        let mut hints = BTreeSet::from_iter((0..30).map(|number| format!("`edit {number}` cannot be reverted")));
+        hints.insert("the repair oracle skips a Job".to_owned());
+        let outcome = Outcome { hints, ..Outcome::default() };
+        let text = summary(&outcome, LISTED_HINTS);
+        assert_eq!(text.matches("Hint: ").count(), LISTED_HINTS);
+        assert!(text.contains("skips a Job.\n(21 more hints, which -o json lists)"), "{text}");
+    }
 }
