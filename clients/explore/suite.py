@@ -728,6 +728,23 @@ def test_a_timer_is_noticed_within_the_patience(work: Path) -> None:
     expect(derive(work, 1, "sweeps-late", {"type": "restart"}, "--patience=5s"), "Secret default/db is deleted")
 
 
+def test_a_claim_in_use_must_not_be_deleted(work: Path) -> None:
+    # The second sequence stops the Pod, which lets the deletion finish.
+    for steps in [["large.yaml"], ["large.yaml", "small.yaml"]]:
+        result = explore(work, 1, "--operator=./volumes.py deletes-used-claim", "--oracle=history", "-ojson", *steps)
+        [finding] = json.loads(result.stdout)["findings"]
+        assert finding["summary"] == "PersistentVolumeClaim default/data-db-1 is deleted without any fault.", finding
+    explore(work, 1, "--replay", finding["replay"])
+    explore(work, 0, "--replay", finding["replay"], "--operator=./volumes.py")
+
+
+def test_a_claim_may_be_deleted_before_its_pod(work: Path) -> None:
+    for behavior in ["", "scales-late"]:
+        scenario = {"operator": f"./volumes.py {behavior}", "steps": ["large.yaml", "small.yaml", "delete:small.yaml"]}
+        (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
+        expect(explore(work, 0, f"--replay={work}/replay", "--patience=6s", "--accept=incomplete").stdout, "Hint", "data-db-1 is deleted")
+
+
 def test_an_interrupted_exploration_does_not_blame_the_time(work: Path) -> None:
     for name in ["INT", "TERM"]:
         # The three undisturbed runs come first, so the fourth process belongs to a perturbation.

@@ -192,7 +192,7 @@ pub(crate) fn losses_in(run: &Recording, step: usize) -> Option<Losses<'_>> {
     let after = run.checkpoints.get(step)?;
     let before = step.checked_sub(1).map_or(&run.setup, |previous| &run.checkpoints[previous]);
     let writes = &run.activities[step].user_writes;
-    let is_deleted = |id: &Id| writes.iter().any(|write| write.id == *id && write.verb.starts_with("delete"));
+    let is_deleted = |id: &Id| writes.iter().any(|write| write.id == *id && write.is_deletion());
     Some(Losses::new(before, after, is_deleted))
 }
 

@@ -12,11 +12,11 @@ use crate::pool::Meter;
 use crate::recording::{LOG, Recording};
 use crate::rig::{
     self, Activity, Calls, Certificate, Cluster, Endpoint, Environment, LogWatch, Process, StepError, Template, Topic,
-    User, Watches,
+    User, Watches, Write,
 };
 use crate::scenario::{Action, Scenario, Step};
 use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom, mask_paths};
-use crate::{Checks, Error, Timing, inputs};
+use crate::{Checks, Error, Timing, inputs, workloads};
 use confidential::Redactor;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -510,6 +510,8 @@ impl Run<'_> {
             // The next change of a periodic task would never leave enough time.
             let has_resumed = run.cluster.interceptor.state().activity.settled_at.is_some();
             let hold = if has_resumed { hold.min(run.timing().settle) } else { hold };
+            // The operator may still stop the Pods of a claim that it has deleted.
+            let hold = if run.deleted_claims_in_use().is_empty() { hold } else { hold.max(run.timing().patience) };
             let Some(guide) = guide else { return run.clock.quiet >= run.timing().settle.max(hold) };
             let revision = Some(run.cluster.interceptor.state().journal.revision());
             if judged != revision {
@@ -521,6 +523,10 @@ impl Run<'_> {
             run.clock.quiet >= run.required_quiet(verdict.symptoms.first(), hold)
         })
         .await?;
+        let deletions = self.deleted_claims_in_use();
+        if !deletions.is_empty() {
+            return Err(Stop::Diverged(deletions));
+        }
         let mut state = self.cluster.interceptor.state();
         state.rejections.end_step();
         state.activity.unresolved = state.rejections.unresolved(self.runner.rules.strictness);
@@ -535,6 +541,25 @@ impl Run<'_> {
         }
         self.hints.extend(verdict.hints);
         if self.trial.is_none() || verdict.symptoms.is_empty() { Ok(()) } else { Err(Stop::Diverged(verdict.symptoms)) }
+    }
+
+    /// Returns the claims that the operator has deleted in this step of an undisturbed run, although Pods still use them.
+    /// After a fault, the comparison with the references shows such a deletion.
+    fn deleted_claims_in_use(&self) -> Vec<Symptom> {
+        let state = self.cluster.interceptor.state();
+        let Activity { writes, user_writes, .. } = &state.activity;
+        let deletes = |writes: &[Write], kind| writes.iter().any(|it| it.is_deletion() && it.id.builtin_kind() == kind);
+        let is_checked = self.trial.is_none() && self.runner.rules.strictness == Strictness::Strict;
+        if !is_checked || !deletes(writes, "PersistentVolumeClaim") {
+            return Vec::new();
+        }
+        let checkpoint = state.journal.checkpoint();
+        let mut claims = workloads::deleted_claims_in_use(&checkpoint, deletes(user_writes, ""));
+        claims.retain(|claim| writes.iter().any(|write| write.deletes(claim)));
+        let deleted = checkpoint.deleted.iter().filter(|object| claims.contains(&object.id));
+        let mut symptoms = Vec::from_iter(deleted.map(|claim| Symptom::Deleted { object: claim.stable_id() }));
+        Symptom::sort(&mut symptoms);
+        symptoms
     }
 
     /// Compares the present state with the references.

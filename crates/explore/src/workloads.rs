@@ -114,6 +114,31 @@ pub(crate) fn mounts(workload: &Object, claim: &Id) -> bool {
         && needs(workload).iter().any(|(needed, _)| claim.stands_for(needed))
 }
 
+/// Returns the claims that a step has deleted and not replaced, although Pods that are meant to run still use them.
+///
+/// If the step `deletes_resource`, only the workloads of the remaining custom resources count. Any other workload has
+/// lost its purpose, or is the user's own.
+pub(crate) fn deleted_claims_in_use(state: &Checkpoint, deletes_resource: bool) -> BTreeSet<&Id> {
+    let live = || state.objects.iter().filter(|object| !object.is_terminating());
+    let resources = live().map(|object| &object.id).filter(|id| id.builtin_kind().is_empty()).collect();
+    let owned = state.dependents(&resources);
+    let workloads = || live().filter(|workload| !deletes_resource || owned.contains(&workload.id));
+    let deleted = state.deleted.iter().filter(|object| object.has_content()).map(|object| &object.id);
+    let unreplaced = deleted.filter(|claim| live().all(|object| object.id != **claim));
+    unreplaced.filter(|claim| workloads().any(|workload| uses(workload, claim))).collect()
+}
+
+/// Returns whether one of the Pods that a workload is meant to run has a claim.
+fn uses(workload: &Object, claim: &Id) -> bool {
+    let first = workload.fields.get(".spec.ordinals.start").and_then(Value::as_u64).unwrap_or_default();
+    let ordinals = first..first.saturating_add(workload.desired_pods());
+    let ordinal = claim.name.rsplit('-').next().and_then(|suffix| suffix.parse().ok());
+    match ordinal.filter(|_| workload.has_template_of(claim)) {
+        Some(ordinal) => ordinals.contains(&ordinal),
+        None => !ordinals.is_empty() && mounts(workload, claim),
+    }
+}
+
 /// Returns the objects without which the Pods of a workload do not start.
 fn needs(workload: &Object) -> BTreeSet<Need> {
     let mut needed = BTreeSet::new();
@@ -156,6 +181,33 @@ pub(crate) fn is_left_to_others((missing, key): &Need, states: &[Checkpoint]) ->
 mod tests {
     use super::*;
     use crate::state::Rules;
+
+    #[test]
+    fn a_claim_is_in_use_only_while_its_pod_is_meant_to_run() {
+        let reduce = |object| Arc::new(Rules::default().reduce(object).unwrap());
+        let claim = reduce(json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data-a-1"}}));
+        let resource = reduce(json!({"apiVersion": "a.io/v1", "kind": "Db", "metadata": {"name": "remaining"}}));
+        let pod = json!({"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data-a-1"}}]});
+        let deployment = |replicas| json!({"replicas": replicas, "template": {"spec": pod}});
+        let templates = json!([{"metadata": {"name": "data"}}]);
+        let set = |replicas, start| json!({"replicas": replicas, "ordinals": {"start": start}, "volumeClaimTemplates": templates});
+        // The expected counts are those without and with the deletion of a custom resource.
+        for (kind, spec, owner, expected) in [
+            ("Deployment", deployment(1), "remaining", [1, 1]),
+            ("Deployment", deployment(1), "deleted", [1, 0]),
+            ("Deployment", deployment(0), "remaining", [0, 0]),
+            ("StatefulSet", set(2, 0), "remaining", [1, 1]),
+            ("StatefulSet", set(1, 0), "remaining", [0, 0]),
+            ("StatefulSet", set(2, 2), "remaining", [0, 0]),
+            ("Pod", pod.clone(), "remaining", [1, 1]),
+        ] {
+            let metadata = json!({"name": "a", "ownerReferences": [{"kind": "Db", "name": owner}]});
+            let objects = vec![resource.clone(), reduce(json!({"kind": kind, "metadata": metadata, "spec": spec}))];
+            let state = Checkpoint { objects, deleted: vec![claim.clone()], ..Checkpoint::default() };
+            let found = [false, true].map(|deletes_resource| deleted_claims_in_use(&state, deletes_resource).len());
+            assert_eq!(found, expected, "{kind} {spec} {owner}");
+        }
+    }
 
     #[test]
     fn a_workload_must_get_a_ready_pod_and_keep_one() {

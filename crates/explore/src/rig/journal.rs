@@ -115,6 +115,16 @@ impl Read {
 }
 
 impl Write {
+    pub fn is_deletion(&self) -> bool {
+        self.verb.starts_with("delete")
+    }
+
+    /// Returns whether it deletes an object. The deletion of a collection has the name of only one of its objects.
+    pub fn deletes(&self, id: &Id) -> bool {
+        let is_in_collection = (&self.id.kind, &self.id.namespace) == (&id.kind, &id.namespace);
+        self.is_deletion() && self.id == *id || self.verb == "deletecollection" && is_in_collection
+    }
+
     pub fn matches(&self, point: &Point) -> bool {
         self.verb == point.verb
             && self.resource == point.resource

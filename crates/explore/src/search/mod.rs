@@ -355,6 +355,7 @@ impl Search<'_> {
         let is_finding = match self.options.scope {
             _ if missing_crds.is_some() => false,
             _ if symptom.invariant().is_some() => true,
+            _ if symptom.is_final() && !failures.is_empty() => true,
             // A generated edit that is now rejected cannot show whether its finding is fixed.
             Scope::Replay(replay @ Replay { perturbation: None, .. }) => {
                 !run.checkpoints.is_empty() && (replay.edits.is_empty() || !symptom.is_rejected_step())

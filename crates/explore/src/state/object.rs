@@ -52,18 +52,22 @@ impl Object {
         }
     }
 
-    /// Returns whether replacing this version with `new` stops Pods. `None` stands for a deletion.
-    pub fn stops_pods(&self, new: Option<&Object>) -> bool {
-        let pods = |object: &Object| match object.id.builtin_kind() {
-            _ if object.is_terminating() => 0,
-            "Pod" => u64::from(!matches!(object.text_at(".status.phase"), "Succeeded" | "Failed")),
-            kind if kind == "ReplicaSet" || object.id.is_workload() => {
-                object.fields.get(".spec.replicas").and_then(Value::as_u64).unwrap_or(1)
+    /// Returns the number of Pods that it is meant to keep running.
+    pub fn desired_pods(&self) -> u64 {
+        match self.id.builtin_kind() {
+            _ if self.is_terminating() => 0,
+            "Pod" => u64::from(!matches!(self.text_at(".status.phase"), "Succeeded" | "Failed")),
+            kind if kind == "ReplicaSet" || self.id.is_workload() => {
+                self.fields.get(".spec.replicas").and_then(Value::as_u64).unwrap_or(1)
             }
             _ => 0,
-        };
+        }
+    }
+
+    /// Returns whether replacing this version with `new` stops Pods. `None` stands for a deletion.
+    pub fn stops_pods(&self, new: Option<&Object>) -> bool {
         let orphans = |new: &Object| new.text_at(".metadata.finalizers").split(", ").any(|name| name == "orphan");
-        new.map_or(0, pods) < pods(self) && !new.is_some_and(orphans)
+        new.map_or(0, Object::desired_pods) < self.desired_pods() && !new.is_some_and(orphans)
     }
 
     /// Returns the name, with `*` for a suffix that the server has generated.
