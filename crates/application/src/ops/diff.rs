@@ -35,6 +35,7 @@ use crate::version::preview::{Omission, Preview};
 use crate::version::removal::Renderer;
 use crate::version::{Version, period, pinned_revision, publish_version, rollback_target};
 use crate::workflow::upgrade;
+use crate::workflow::{self, Plan, Step};
 
 /// The difference for one object. The values of Secrets are masked.
 #[derive(Clone, Debug)]
@@ -246,7 +247,10 @@ pub(super) async fn forecast(
     warnings.extend(
         omissions.iter().map(|omission| format!("not compared: {}", omission.message)).chain(assumed.warning()),
     );
-    let is_uncertain = !omissions.is_empty() || assumed.warning().is_some();
+    let current = live.as_ref().and_then(|live| revisions.iter().find(|it| it.name == history::current(live)));
+    let skipped = current.map(|current| skippable(&version.plan, current)).unwrap_or_default();
+    let is_uncertain = !omissions.is_empty() || !skipped.is_empty() || assumed.warning().is_some();
+    warnings.extend(skipped);
     let mut forecast = Forecast { warnings, is_uncertain, ..Forecast::default() };
     let writer = Writer { fleet, owner, policies: &policies, orphans: false, actor: None };
     let desired = desired_entries(client, writer, &version, objects, &trackers).await;
@@ -319,6 +323,16 @@ pub(super) async fn forecast(
     }
     forecast.warnings.extend(rejections.iter().map(|warning| mask.redact(warning)));
     Ok(forecast)
+}
+
+/// Returns a warning for each step that has another condition than in the `current` revision. A preview runs every step.
+fn skippable(plan: &Plan, current: &Revision) -> Vec<String> {
+    let warn = |Step { name, .. }: &Step| {
+        format!(
+            "not compared: step {name} has a new condition; if it is skipped, the objects that it applies are pruned"
+        )
+    };
+    plan.newly_conditional(&workflow::recorded_plan(current)).map(warn).collect()
 }
 
 /// Returns why the manager would roll out a revision if the `live` Application became `application`.

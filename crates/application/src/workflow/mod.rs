@@ -18,4 +18,5 @@ pub(crate) mod upgrade;
 pub(crate) use delivery::environment;
 pub(crate) use state::duration;
 pub use state::{Phase, Reason, Run, RunPhase, StepOutcome, StepState, backoff};
+pub(crate) use steps::recorded_plan;
 pub use steps::{Mode, Plan, Step, plan};

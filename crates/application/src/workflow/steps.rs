@@ -2,6 +2,7 @@
 
 use object::{Value, map};
 
+use crate::api::revision::Revision;
 use crate::api::spec::{bare, inputs, list, outputs, text, texts};
 
 /// How steps follow each other.
@@ -99,6 +100,12 @@ impl Plan {
     pub fn all(&self) -> impl Iterator<Item = &Step> {
         self.steps.iter().flat_map(|step| [step].into_iter().chain(&step.sub_steps))
     }
+
+    /// Returns the steps that may be skipped under a condition that they did not have in `earlier`.
+    pub(crate) fn newly_conditional<'a>(&'a self, earlier: &'a Plan) -> impl Iterator<Item = &'a Step> {
+        let is_known = |step: &Step| earlier.all().any(|old| old.name == step.name && old.when == step.when);
+        self.all().filter(move |step| !["", "always"].contains(&step.when.as_str()) && !is_known(step))
+    }
 }
 
 /// Returns the steps of an Application. `workflow` is the Workflow that `spec.workflow.ref` names.
@@ -139,6 +146,11 @@ pub fn plan(application: &Value, workflow: Option<&Value>) -> Result<Plan, Strin
         return Err(format!("spec.workflow.steps: Duplicate value: {:?}", twice[0]));
     }
     Ok(Plan { mode: Mode::read(mode("steps"), default), sub_mode: Mode::read(mode("subSteps"), Mode::Dag), steps })
+}
+
+/// Returns the steps of a revision, with the Workflow that it has recorded.
+pub(crate) fn recorded_plan(revision: &Revision) -> Plan {
+    plan(revision.application(), revision.object.at(&["spec", "workflow"])).unwrap_or_default()
 }
 
 /// Adds the inputs, outputs and dependencies of its component to each `apply-component` step.

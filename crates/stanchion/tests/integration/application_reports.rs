@@ -196,6 +196,23 @@ fn drift_is_data_without_the_values_of_secrets() {
 }
 
 #[test]
+fn a_step_with_a_new_condition_is_not_compared() {
+    let f = Fixture::new();
+    let up = |value: &str, condition: &str| {
+        let step = format!("{{name: facts, type: apply-component, properties: {{component: facts}}, {condition}}}");
+        f.up("", &format!("components: [{}], workflow: {{steps: [{step}]}}", config("facts", value)))
+    };
+    f.cli.ok(&format!("{} --wait", up("a", "if: 'true'")));
+    for (value, condition, is_uncertain) in [("a", "if: 'false'", true), ("b", "if: 'true'", false), ("b", "", false)] {
+        let diff = up(value, condition).replace("app up", "app diff");
+        let forecast = json::to_string(&json::parse(f.cli.ok(&format!("{diff} -o json")).as_bytes()).unwrap());
+        assert!(forecast.contains(&format!(r#""uncertain":{is_uncertain}"#)), "{forecast}");
+        assert_eq!(forecast.contains("step facts has a new condition"), is_uncertain, "{forecast}");
+        assert!(!f.cli.run(&format!("{diff} --exit-code")).0);
+    }
+}
+
+#[test]
 fn revisions_are_compared_with_secrets_masked() {
     let f = Fixture::new();
     f.cli.ok(&format!("app up -f {}", f.file(LOGIN)));

@@ -17,6 +17,7 @@ use super::{count, history, namespaced, summary};
 use crate::api::metadata::Object;
 use crate::api::revision::Revision;
 use crate::tracker::Trackers;
+use crate::workflow::{plan, recorded_plan};
 
 /// Reads the status. A part that cannot be read is marked, or becomes a warning.
 pub(super) async fn read(client: &Client, clusters: Clusters<'_>, application: &Value, trackers: &Trackers) -> Value {
@@ -37,8 +38,7 @@ pub(super) async fn read(client: &Client, clusters: Clusters<'_>, application: &
     });
     // A pinned or rejected spec is not the one that runs.
     let deployed = revision.as_ref().map_or(application, Revision::application);
-    let external = revision.as_ref().and_then(|it| it.object.at(&["spec", "workflow"]));
-    let plan = crate::workflow::plan(deployed, external).unwrap_or_default();
+    let plan = revision.as_ref().map_or_else(|| plan(application, None).unwrap_or_default(), recorded_plan);
     let held = Held::of(application, trackers);
     let (tree, findings) = tree::describe(clusters, application, deployed, &objects);
     map! {
