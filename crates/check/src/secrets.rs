@@ -327,7 +327,9 @@ fn query_values(text: &str) -> impl Iterator<Item = Range<usize>> {
         let parameter = text[at + 1..].split(|character| is_boundary(character) || character == '&').next()?;
         let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
         let end = at + 1 + parameter.len();
-        (!value.is_empty() && !matches!(name, "ref" | "version")).then_some(end - value.len()..end)
+        // A question about a path can be followed by punctuation.
+        let is_value = if name.is_empty() { value.contains(char::is_alphanumeric) } else { !value.is_empty() };
+        (is_value && !matches!(name, "ref" | "version")).then_some(end - value.len()..end)
     })
 }
 
@@ -605,5 +607,7 @@ mod tests {
         let message =
             mask_values("https://git.example/raw?ref=main&token=glpat-1&k3y is remote; use a.yaml?", Value::Null);
         assert_eq!(message, "https://git.example/raw?ref=main&token=(masked)&(masked) is remote; use a.yaml?");
+        let question = "did you mean apps/web?; no root is known to deploy it";
+        assert_eq!(mask_values(question, Value::Null), question);
     }
 }
