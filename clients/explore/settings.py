@@ -177,11 +177,11 @@ class Webhook(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-def serve_webhook() -> None:
+def serve_webhook(handler: type[http.server.BaseHTTPRequestHandler]) -> None:
     directory = os.environ["STANCHION_WEBHOOK_CERT_DIR"]
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(f"{directory}/tls.crt", f"{directory}/tls.key")
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["STANCHION_WEBHOOK_PORT"])), Webhook)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["STANCHION_WEBHOOK_PORT"])), handler)
     server.socket = tls.wrap_socket(server.socket, server_side=True)
     threading.Thread(target=server.serve_forever, daemon=True).start()
 
@@ -195,11 +195,11 @@ def inject_ca() -> None:
     send("PUT", path, configuration)
 
 
-def main() -> None:
+def main(webhook: type[http.server.BaseHTTPRequestHandler] = Webhook) -> None:
     if "injects-ca" in BUGS:
         inject_ca()
     if "STANCHION_WEBHOOK_PORT" in os.environ:
-        serve_webhook()
+        serve_webhook(webhook)
     if "token" in BUGS:
         token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID, "fixed": FIXED_TOKEN}}
         send("POST", SECRETS, token, tolerated=409)

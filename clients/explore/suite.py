@@ -728,6 +728,23 @@ def test_a_timer_is_noticed_within_the_patience(work: Path) -> None:
     expect(derive(work, 1, "sweeps-late", {"type": "restart"}, "--patience=5s"), "Secret default/db is deleted")
 
 
+def test_a_write_that_does_not_read_back_is_no_result(work: Path) -> None:
+    (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 1, tier: gold, debug: false}}")
+    scenario = {"operator": "./versions.py", "steps": [f"{work}/db.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+    arguments = [f"--replay={work}/replay", "--setup=versions.yaml", "--webhooks", "-ojson"]
+    assert "read back" not in explore(work, 0, *arguments).stdout
+    [doubt] = json.loads(explore(work, 2, *arguments, "--operator=./versions.py drops-tier").stdout)["doubts"]
+    expect(doubt["message"], "spec.tier of Database default/db does not read back", "written in v2 and stored in v1")
+    explore(work, 0, *arguments, "--operator=./versions.py drops-tier", "--accept=destructive")
+
+
+def test_a_generated_edit_that_does_not_read_back_is_no_result(work: Path) -> None:
+    (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 1}}")
+    arguments = ["--operator=./versions.py drops-tier ignores-spec", "--setup=versions.yaml", "--webhooks", "--edits=9", f"{work}/db.yaml"]
+    expect(explore(work, 2, *arguments).stderr, "spec.tier of Database default/db does not read back", "(with spec.tier=")
+
+
 def test_a_claim_in_use_must_not_be_deleted(work: Path) -> None:
     # The second sequence stops the Pod, which lets the deletion finish.
     for steps in [["large.yaml"], ["large.yaml", "small.yaml"]]:

@@ -1,5 +1,6 @@
 //! Follows the store of a run, and records the author of each change.
 
+use super::read_back::LostField;
 use super::{Rejection, secrets};
 use crate::checks::Strictness;
 use crate::invariant::Monitor;
@@ -139,6 +140,8 @@ pub(crate) struct Activity {
     pub revision: Revision,
     pub writes: Vec<Write>,
     pub user_writes: Vec<Write>,
+    /// The fields that the user has written, and that do not read back.
+    pub lost_fields: Vec<LostField>,
     /// How often the operator has sent each read.
     pub reads: BTreeMap<Read, usize>,
     /// The number of the operator's write requests, with those that changed nothing.

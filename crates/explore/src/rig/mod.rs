@@ -7,6 +7,7 @@ mod journal;
 mod log;
 mod process;
 mod products;
+mod read_back;
 mod rejections;
 mod secrets;
 mod user;

@@ -1,5 +1,6 @@
 //! The user, who takes steps in order while the run goes on.
 
+use super::read_back::{LostField, lost_fields};
 use super::{Cluster, Load, Process, Topic, last_lines};
 use crate::scenario::{Action, Manifest, Step};
 use crate::state::Id;
@@ -38,7 +39,7 @@ pub(crate) struct User {
 }
 
 enum Attempt {
-    Requests(JoinHandle<Result<(), StepError>>),
+    Requests(JoinHandle<Result<Vec<LostField>, StepError>>),
     Command(Process),
 }
 
@@ -72,12 +73,13 @@ impl User {
             }
             Some(Attempt::Requests(task)) => task.now_or_never().transpose()?,
             Some(Attempt::Command(process)) => process.exit_status().map(|status| match status.success() {
-                true => Ok(()),
+                true => Ok(Vec::new()),
                 false => Err(StepError::Command(status, last_lines(&self.log, 3).join(" "))),
             }),
         };
         let Some(result) = result else { return Ok(false) };
-        (self.attempt, self.error) = (None, result.err());
+        self.attempt = None;
+        self.error = result.map(|lost| cluster.interceptor.state().activity.lost_fields.extend(lost)).err();
         Ok(self.error.is_none() && self.queue.pop_front().is_some())
     }
 
@@ -113,8 +115,9 @@ pub(crate) async fn delete(client: &Client, group: &str, kind: &str, object: &st
     client.api(&resource).delete(namespace, name, &DeleteParams::background()).await.is_ok()
 }
 
-/// Applies or deletes the objects of a step.
-pub(crate) async fn perform(client: &Client, action: &Action) -> Result<(), StepError> {
+/// Applies or deletes the objects of a step, and returns the fields that do not read back.
+pub(crate) async fn perform(client: &Client, action: &Action) -> Result<Vec<LostField>, StepError> {
+    let mut lost = Vec::new();
     let is_deletion = matches!(action.step, Step::Delete(_));
     let mut manifests: Vec<&Manifest> = action.manifests.iter().collect();
     if is_deletion {
@@ -123,26 +126,31 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<(), Step
     for Manifest { id, object } in manifests {
         let rejected = |error| StepError::Rejected(id.clone(), error);
         let resource = client.resource_of(object.str_at(&["apiVersion"]).unwrap_or_default(), &id.kind).await;
-        let api = client.api(&resource.map_err(rejected)?.ok_or_else(|| StepError::Unserved(id.clone()))?);
+        let resource = resource.map_err(rejected)?.ok_or_else(|| StepError::Unserved(id.clone()))?;
+        let api = client.api(&resource);
         let namespace = if id.namespace.is_empty() { "default" } else { &id.namespace };
         let live = api.find(namespace, &id.name).await.map_err(rejected)?;
-        let result = match live {
-            None if is_deletion => continue,
-            _ if is_deletion => api.delete(namespace, &id.name, &DeleteParams::background()).await,
-            Some(live) if live.at(&["metadata", "deletionTimestamp"]).is_some() => {
-                return Err(StepError::Terminating(id.clone()));
+        if is_deletion {
+            if live.is_some() {
+                api.delete(namespace, &id.name, &DeleteParams::background()).await.map_err(rejected)?;
             }
-            live => match live.and_then(|live| edited(action, id, object, &live)) {
-                Some(edited) => api.update(&edited).await,
-                None => {
-                    let patch = Patch::Apply { object: object.clone(), manager: "kubectl".to_owned(), force: true };
-                    api.patch(namespace, &id.name, &patch, &PatchParams::default()).await
-                }
-            },
+            continue;
+        }
+        if live.as_ref().is_some_and(|live| live.at(&["metadata", "deletionTimestamp"]).is_some()) {
+            return Err(StepError::Terminating(id.clone()));
+        }
+        let edited = live.and_then(|live| edited(action, id, object, &live));
+        let response = match &edited {
+            Some(edited) => api.update(edited).await,
+            None => {
+                let patch = Patch::Apply { object: object.clone(), manager: "kubectl".to_owned(), force: true };
+                api.patch(namespace, &id.name, &patch, &PatchParams::default()).await
+            }
         };
-        result.map_err(rejected)?;
+        let sent = edited.as_ref().unwrap_or(object);
+        lost.extend(lost_fields(client, &resource, sent, &response.map_err(rejected)?).await.map_err(rejected)?);
     }
-    Ok(())
+    Ok(lost)
 }
 
 /// Returns a live object after a generated edit or its revert, if the step is one.

@@ -15,7 +15,7 @@ use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
 use crate::state::{Baseline, Change, Checkpoint, Id, Symptom};
 use crate::verdict::missing_work;
-use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
+use crate::{Doubt, ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
@@ -208,6 +208,9 @@ impl Search<'_> {
 
     /// Records a doubt for each loss of data in the last of some undisturbed steps.
     pub(super) fn note_destruction(&self, actions: &[Action], run: &Recording, baseline: &Baseline) {
+        if let Some(action) = actions.last() {
+            self.note_lost_fields(action, &run.activities[actions.len()]);
+        }
         if !self.checks.oracles.contains(&Oracle::History) {
             return;
         }
@@ -216,6 +219,24 @@ impl Search<'_> {
             _ => format!("after `{}` without any fault", Sequence::describe(actions)),
         };
         self.note_losses(&reference::periods(run, actions), baseline, &circumstance);
+    }
+
+    /// Records the fields of a step that do not read back, each with the first step that loses it. A conversion must
+    /// keep every field, whereas it is the purpose of a mutating webhook to change some.
+    fn note_lost_fields(&self, action: &Action, activity: &Activity) {
+        for field in &activity.lost_fields {
+            let start = format!("{field}, in ");
+            let mut outcome = self.outcome.lock();
+            if outcome.report.warnings.iter().chain(&outcome.hints).any(|known| known.starts_with(&start)) {
+                continue;
+            }
+            if field.conversion.is_some() && self.runner.rules.strictness == Strictness::Strict {
+                let message = format!("{start}`{action}`; check the conversion, both schemas and any mutating webhook");
+                outcome.doubt(Doubt { limit: Some(Limit::Destructive), message }, &self.checks.accept);
+            } else {
+                outcome.hints.insert(format!("{start}`{action}`"));
+            }
+        }
     }
 
     /// Records a doubt about each loss of data in the last of some periods, with the first circumstance in which it occurs.

@@ -1,0 +1,125 @@
+//! Checks that the server has stored the custom resource that the user has written.
+
+use crate::edit::to_json;
+use crate::state::{Id, flatten, items, text};
+use client::{Client, Resource};
+use kinds::quantity::Quantity;
+use serde_json::Value;
+use std::fmt;
+
+const CRDS: Resource =
+    Resource::known("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", false);
+
+/// A field of an accepted write that the response lacks, or has with another value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LostField {
+    object: Id,
+    path: String,
+    /// Absent if the object was written in its storage version, so that only admission can have changed it.
+    pub conversion: Option<Conversion>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Conversion {
+    written: String,
+    stored: String,
+}
+
+impl fmt::Display for LostField {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} does not read back", self.path, self.object)?;
+        match &self.conversion {
+            Some(Conversion { written, stored }) => {
+                write!(f, " when it is written in {written} and stored in {stored}")
+            }
+            None => f.write_str(" as it was written"),
+        }
+    }
+}
+
+/// Compares the `spec` that was sent with that of the response, which the server has converted back from its storage.
+pub(super) async fn lost_fields(
+    client: &Client,
+    resource: &Resource,
+    sent: &object::Value,
+    response: &object::Value,
+) -> client::Result<Vec<LostField>> {
+    let response = to_json(response);
+    let object = Id::of(&response);
+    if !object.builtin_kind().is_empty() {
+        return Ok(Vec::new());
+    }
+    let paths = lost_paths("spec", &to_json(sent)["spec"], &response["spec"]);
+    if paths.is_empty() {
+        return Ok(Vec::new());
+    }
+    let crd = client.api(&CRDS).find("", &format!("{}.{}", resource.plural, resource.group)).await?;
+    let crd = crd.as_ref().map(to_json).unwrap_or_default();
+    let storage = items(&crd["spec"]["versions"]).iter().find(|version| version["storage"] == true);
+    let stored = storage.map(|version| text(&version["name"])).filter(|name| *name != resource.version);
+    let conversion = stored.map(|name| Conversion { written: resource.version.to_string(), stored: name.to_owned() });
+    let lost = paths.into_iter().map(|path| LostField { object: object.clone(), path, conversion: conversion.clone() });
+    Ok(lost.collect())
+}
+
+/// Returns the paths of the written values that a read value lacks. It may have further ones, such as defaults.
+fn lost_paths(path: &str, written: &Value, read: &Value) -> Vec<String> {
+    let is_kept = match written {
+        _ if read.is_null() => is_zero(written),
+        Value::Object(fields) => {
+            let lost = fields.iter().flat_map(|(key, field)| lost_paths(&format!("{path}.{key}"), field, &read[key]));
+            return lost.collect();
+        }
+        // Another version may have a map in the place of a list, and then does not keep the order.
+        Value::Array(list) => {
+            list.iter().all(|item| items(read).iter().any(|other| lost_paths(path, item, other).is_empty()))
+        }
+        // A default may take the place of an empty value.
+        _ => written.is_null() || written == "" || is_same_scalar(written, read),
+    };
+    if is_kept { Vec::new() } else { vec![path.to_owned()] }
+}
+
+/// Returns whether a value has only the zero values that Go leaves out.
+fn is_zero(value: &Value) -> bool {
+    flatten(value, |_| false).values().all(|scalar| scalar == false || scalar == 0 || scalar == "")
+}
+
+/// Returns whether two scalars have the same meaning. Go writes quantities, durations and times in a canonical form.
+fn is_same_scalar(first: &Value, second: &Value) -> bool {
+    fn agree<T: PartialEq, E>(texts: &[String; 2], parse: impl Fn(&str) -> Result<T, E>) -> bool {
+        matches!([parse(&texts[0]), parse(&texts[1])], [Ok(first), Ok(second)] if first == second)
+    }
+    let texts = [first, second].map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+    texts[0] == texts[1]
+        || agree(&texts, Quantity::parse)
+        || agree(&texts, object::duration::go)
+        || agree(&texts, str::parse::<jiff::Timestamp>)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_a_value_with_a_meaning_can_be_lost() {
+        for (written, read, expected) in [
+            (json!({"a": {"b": 1, "c": "x"}}), json!({"a": {"b": 1}}), "spec.a.c"),
+            (json!({"a": {"b": 1, "c": "x"}}), json!({}), "spec.a"),
+            (json!({"a": 3, "b": false}), json!({"a": 1, "b": true}), "spec.a spec.b"),
+            (json!({"a": [{"b": 1, "c": 2}]}), json!({"a": [{"b": 1}]}), "spec.a"),
+            (json!({"a": [1, 2]}), json!({"a": [2, 3, 1], "b": "default"}), ""),
+            (json!({"a": false, "b": 0, "c": "", "d": {"e": []}}), json!({}), ""),
+            (json!({"a": "", "b": null}), json!({"a": "default", "b": 1}), ""),
+            (json!({"a": "1000m", "b": 0.5, "c": "1024Mi"}), json!({"a": "1", "b": "500m", "c": "1Gi"}), ""),
+            (
+                json!({"a": "90s", "b": "2030-01-01T01:00:00+01:00"}),
+                json!({"a": "1m30s", "b": "2030-01-01T00:00:00Z"}),
+                "",
+            ),
+        ] {
+            assert_eq!(lost_paths("spec", &written, &read).join(" "), expected, "{written} {read}");
+        }
+    }
+}
