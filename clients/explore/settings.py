@@ -22,6 +22,7 @@ PODS = "/api/v1/namespaces/default/pods"
 LOST_LEASE = "failed to renew lease default/operator: context deadline exceeded"
 PROCESS_ID = os.urandom(8).hex()
 FIXED_TOKEN = "Xk93mQ7zLp"
+PLAIN_PASSWORD = "swordfish"
 
 reconciled: dict[str, int] = {}
 
@@ -105,6 +106,9 @@ def reconcile(database: Json) -> None:
         pod = {"containers": [{"name": "db", "image": "db", "envFrom": [{"configMapRef": {"name": name}}]}]}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": marks, "spec": pod}}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
+    if "names-token" in BUGS and data["replicas"] == "2":
+        for token in [PROCESS_ID] if "random" in BUGS else [FIXED_TOKEN.lower(), PLAIN_PASSWORD]:
+            send("POST", CONFIG_MAPS, {"metadata": {"name": f"user-{token}"}}, tolerated=409)
     if "leaks" in BUGS and data["replicas"] == "2":
         send("POST", CONFIG_MAPS, {"metadata": {"name": f"{'shared' if 'shares-peers' in BUGS and name != 'db' else name}-peers"}}, tolerated=409)
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
@@ -201,7 +205,7 @@ def main(webhook: type[http.server.BaseHTTPRequestHandler] = Webhook) -> None:
     if "STANCHION_WEBHOOK_PORT" in os.environ:
         serve_webhook(webhook)
     if "token" in BUGS:
-        token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID, "fixed": FIXED_TOKEN}}
+        token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID, "fixed": FIXED_TOKEN, "password": PLAIN_PASSWORD}}
         send("POST", SECRETS, token, tolerated=409)
         send("PUT", f"{SECRETS}/token", token)
     if "loses-lease" in BUGS and Path(os.environ["LEASE_LOSSES"]).read_text():

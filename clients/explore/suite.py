@@ -762,6 +762,16 @@ def test_a_claim_may_be_deleted_before_its_pod(work: Path) -> None:
         expect(explore(work, 0, f"--replay={work}/replay", "--patience=6s", "--accept=incomplete").stdout, "Hint", "data-db-1 is deleted")
 
 
+def test_a_name_has_no_password(work: Path) -> None:
+    outputs = [check_history(work, 1, "token names-token", "large.yaml", "small.yaml")]
+    outputs += [explore(work, 1, f"--replay={work}/replay", format).stdout for format in ["-ojson", "-ojunit"]]
+    outputs += [(work / name).read_text() for name in ["1.yaml", "1.html"]]
+    outputs += [explore(work, 2, f"--replay={work}/replay", "--operator=./settings.py token names-token random", "-ojson").stdout]
+    for output in outputs:
+        expect(output, "user-***")
+        assert not re.search("user-(swordfish|xk93mq7zlp|[0-9a-f]{16})", output), output[:5000]
+
+
 def test_an_interrupted_exploration_does_not_blame_the_time(work: Path) -> None:
     for name in ["INT", "TERM"]:
         # The three undisturbed runs come first, so the fourth process belongs to a perturbation.

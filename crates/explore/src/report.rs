@@ -4,7 +4,7 @@ use crate::evidence::problems;
 use crate::recording::Recording;
 use crate::rig::{Line, ReconcilerError, Rejection, Topic, last_lines, service_account};
 use crate::run::Runner;
-use crate::state::{Id, Symptom, mask_paths};
+use crate::state::{Id, Passwords, Symptom, mask_paths};
 use crate::{Error, Replay};
 use confidential::Redactor;
 use http::StatusCode;
@@ -89,16 +89,20 @@ impl Finding {
         self.run.skipped_update(self.replay.scenario.steps.len(), symptom)
     }
 
-    /// Removes the values of the run's Secrets from its trace and its log, where other objects may have copied them.
-    pub(crate) fn mask_files(&self) -> io::Result<()> {
+    /// Removes some passwords from its texts and files. Also removes the values of the run's Secrets from its trace and
+    /// its log, where other objects may have copied them.
+    pub(crate) fn mask(&mut self, passwords: &Passwords) -> io::Result<()> {
+        let sentences = [&mut self.summary].into_iter().chain(&mut self.history).chain(&mut self.also_if);
+        let texts = sentences.chain(&mut self.ignore).chain(self.symptoms.iter_mut().flat_map(Symptom::texts_mut));
+        texts.for_each(|text| *text = passwords.mask(text));
         let secrets = &self.run.secrets;
         for entry in fs::read_dir(self.trace())? {
             let path = entry?.path();
             if path.to_string_lossy().ends_with(".trace.jsonl") {
-                rewrite_lines(&path, |line| mask_record(line, secrets))?;
+                rewrite_lines(&path, |line| mask_record(line, secrets, passwords))?;
             }
         }
-        rewrite_lines(&self.log(), |line| secrets.redact(line))
+        rewrite_lines(&self.log(), |line| passwords.mask(&secrets.redact(line)))
     }
 
     /// Returns the directory of the run's trace, which exists as long as the finding.
@@ -117,18 +121,22 @@ fn rewrite_lines(path: &Path, rewrite: impl Fn(&str) -> String) -> io::Result<()
     fs::write(path, String::from_iter(String::from_utf8_lossy(&text).lines().map(|line| rewrite(line) + "\n")))
 }
 
-/// Masks the values and messages in one line of a trace. Names stay, because the timeline joins requests by them.
-fn mask_record(line: &str, secrets: &Redactor) -> String {
-    let Ok(mut record) = serde_json::from_str::<Value>(line) else { return secrets.redact(line) };
+/// Masks the values and messages in one line of a trace. Names lose only `passwords`, because the timeline joins
+/// requests by them.
+fn mask_record(line: &str, secrets: &Redactor, passwords: &Passwords) -> String {
+    let Ok(mut record) = serde_json::from_str::<Value>(line) else { return passwords.mask(&secrets.redact(line)) };
     let mut pending = vec![("", &mut record)];
     while let Some((key, value)) = pending.pop() {
         match value {
             Value::Object(fields) => pending.extend(fields.iter_mut().map(|(key, field)| (key.as_str(), field))),
             Value::Array(items) => pending.extend(items.iter_mut().map(|item| (key, item))),
             Value::String(text) if matches!(key, "old" | "new" | "message" | "warnings") => {
-                *text = secrets.redact(&without_cut_string(text, secrets))
+                *text = passwords.mask(&secrets.redact(&without_cut_string(text, secrets)))
             }
-            Value::String(text) if matches!(key, "path" | "pruned") => *text = mask_paths(secrets, text),
+            Value::String(text) if matches!(key, "path" | "pruned") => {
+                *text = passwords.mask(&mask_paths(secrets, text))
+            }
+            Value::String(text) => *text = passwords.mask(text),
             _ => {}
         }
     }
@@ -228,7 +236,8 @@ pub(crate) fn unusable(run: &Recording, runner: &Runner<'_>) -> Error {
         lines if lines.is_empty() => "The operator printed nothing.".to_owned(),
         lines => format!("The operator's last output:\n  {}", run.secrets.redact(&lines)),
     };
-    Error::Undisturbed { reason, output }
+    let passwords = runner.passwords.lock();
+    Error::Undisturbed { reason: passwords.mask(&reason), output: passwords.mask(&output) }
 }
 
 /// Returns the requests of the operator that were invalid or forbidden, or that need a container.

@@ -15,7 +15,7 @@ use crate::rig::{
     User, Watches, Write,
 };
 use crate::scenario::{Action, Scenario, Step};
-use crate::state::{Baseline, Checkpoint, Id, Object, Rules, Symptom, mask_paths};
+use crate::state::{Baseline, Checkpoint, Id, Object, Passwords, Rules, Symptom, mask_paths};
 use crate::{Checks, Error, Timing, inputs, workloads};
 use confidential::Redactor;
 use parking_lot::Mutex;
@@ -58,6 +58,8 @@ pub(crate) struct Runner<'a> {
     pub deadline: Mutex<Option<Instant>>,
     pub runs: AtomicUsize,
     pub meter: Meter,
+    /// The passwords in the names of any run's objects. The search needs those names, so only its result is masked.
+    pub passwords: Mutex<Passwords>,
 }
 
 /// The prediction from earlier runs. With it, a step ends as soon as the expected state is reached.
@@ -203,6 +205,8 @@ impl Runner<'_> {
                 run.activities.push(std::mem::take(&mut state.activity));
             }
             let unresolved = state.rejections.unresolved(self.rules.strictness);
+            let is_declared = |id: &Id| self.setup.iter().chain(actions).any(|action| action.declares(id));
+            self.passwords.lock().0.extend(state.journal.passwords_in_names(is_declared).0);
             let mut history = state.journal.history();
             history.iter_mut().for_each(|line| line.text = mask_paths(&state.journal.secrets, &line.text));
             Ok(Recording {

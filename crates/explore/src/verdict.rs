@@ -1,10 +1,11 @@
 //! Decides what an exploration has proved.
 
 use crate::evidence::Evidence;
+use crate::state::Passwords;
 use crate::{Checks, Report};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::{fmt, io, mem};
 
 /// A report, with everything else that the verdict and the output need.
 #[derive(Debug, Default, Serialize)]
@@ -102,6 +103,18 @@ impl Outcome {
         } else {
             Verdict::NoResult
         }
+    }
+
+    /// Removes some passwords from every text, and the values of Secrets from the files of the findings.
+    pub(crate) fn mask(&mut self, passwords: &Passwords) -> io::Result<()> {
+        let report = &mut self.report;
+        for texts in [&mut self.hints, &mut report.warnings, &mut report.masked] {
+            *texts = texts.iter().map(|text| passwords.mask(text)).collect();
+        }
+        report.inapplicable.iter_mut().for_each(|text| *text = passwords.mask(text));
+        let doubts = mem::take(&mut self.doubts).into_iter();
+        self.doubts = doubts.map(|doubt| Doubt { message: passwords.mask(&doubt.message), ..doubt }).collect();
+        report.findings.iter_mut().try_for_each(|finding| finding.mask(passwords))
     }
 
     /// Records a doubt, which is also a warning. An accepted one is only a warning.

@@ -6,8 +6,8 @@ use crate::checks::Strictness;
 use crate::invariant::Monitor;
 use crate::perturbation::Point;
 use crate::state::{
-    Change, Checkpoint, Id, Object, Rules, Symbols, Version, differing, is_lock, is_within, items, mentions_volume,
-    text, uuids,
+    Change, Checkpoint, Id, Object, Passwords, Rules, Symbols, Version, differing, is_lock, is_within, items,
+    mentions_volume, text, uuids,
 };
 use apiserver::registry::Stored;
 use bytes::Bytes;
@@ -46,6 +46,7 @@ pub(crate) struct Journal {
     pub locks: BTreeSet<Key>,
     /// The values of the Secrets, which other objects may copy.
     pub secrets: Redactor,
+    credentials: secrets::Credentials,
     pub monitor: Monitor,
     /// The steps, faults and failed writes.
     remarks: Vec<(Revision, Line)>,
@@ -190,6 +191,7 @@ impl Journal {
             commits,
             locks,
             secrets,
+            credentials: secrets::Credentials::default(),
             monitor,
             remarks,
         })
@@ -310,6 +312,19 @@ impl Journal {
         lines.into_iter().map(|(_, line)| line).collect()
     }
 
+    /// Returns the passwords that occur in the names of the objects which clients have written, or have tried to write.
+    pub fn passwords_in_names(&self, is_declared: impl Fn(&Id) -> bool) -> Passwords {
+        let written = self.commits.iter().filter(|commit| commit.request.is_some()).map(|commit| &commit.id);
+        let failed = self.remarks.iter().filter_map(|(_, line)| match &line.topic {
+            Topic::Failure(id) => Some(id),
+            _ => None,
+        });
+        let ids = BTreeSet::from_iter(written.chain(failed));
+        let names = String::from_iter(ids.iter().flat_map(|id| [&id.name, "\n"]));
+        let declared = String::from_iter(ids.iter().filter(|id| is_declared(id)).flat_map(|id| [&id.name, "\n"]));
+        self.credentials.found_in(&self.secrets, &names, &declared)
+    }
+
     /// Describes the latest change, and prefers a recent one by a client.
     pub fn last_change(&self) -> String {
         let commit = self.commits.iter().rev().take(50).find(|it| it.request.is_some()).or(self.commits.last());
@@ -330,6 +345,7 @@ impl Journal {
         }
         if value["kind"] == "Secret" {
             secrets::note(&mut self.secrets, &value);
+            self.credentials.note(&value);
         }
         self.note_allocations(event, &value);
         let versions = [&event.previous, &event.value].map(|stored| Stored::read(stored.clone()?));

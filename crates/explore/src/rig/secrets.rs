@@ -1,6 +1,6 @@
 //! Collects the confidential parts of a Secret, which an operator may copy to its log or to other objects.
 
-use crate::state::{may_be_password, text};
+use crate::state::{Passwords, is_unlike_name, may_be_password, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use confidential::Redactor;
@@ -15,6 +15,10 @@ use std::sync::LazyLock;
 const DELIMITERS: &[char] = &['=', ':', '@', '/', ' ', '\t', '"', '\'', ',', ';', '&', '<', '>', '(', ')'];
 /// Parts of the lines that are likely to have a password.
 const SIGNS: [&str; 8] = ["@", "auth", "cred", "key", "pass", "pw", "secret", "token"];
+/// The ends of the keys under which a Secret has a password.
+const KEYS: [&str; 6] = ["pass", "passwd", "password", "pwd", "secret", "token"];
+/// The length from which a value is masked. A shorter one occurs in names by coincidence.
+const SHORTEST: usize = 6;
 /// The lengths of the passwords that are sought within a value.
 const LENGTHS: RangeInclusive<usize> = 8..=128;
 /// The size from which a value is an archive or a bundle, whose parts nothing quotes.
@@ -30,8 +34,7 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
     if let Ok(secret) = object::json::parse(secret.to_string().as_bytes()) {
         secrets.note_secrets(&secret);
     }
-    let values = secret["data"].as_object().into_iter().flat_map(|data| data.values());
-    let values = values.filter_map(|value| String::from_utf8(STANDARD.decode(text(value)).ok()?).ok());
+    let values = entries(secret).map(|(_, value)| value);
     for value in values.filter(|value| value.len() < MAX_VALUE && !value.starts_with("-----BEGIN ")) {
         let named = BTreeSet::from_iter(named_passwords(&value));
         for part in value.lines().flat_map(parts).chain(named.iter().copied()).collect::<BTreeSet<_>>() {
@@ -41,6 +44,49 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
             passwords.for_each(|password| secrets.note_values(&password.into()));
         }
     }
+}
+
+/// The whole values of Secrets that the name of an object must not reveal, in the lowercase that a name requires.
+#[derive(Default)]
+pub(super) struct Credentials {
+    /// The values under keys such as `password`.
+    by_key: BTreeSet<String>,
+    /// The values that look like passwords.
+    by_appearance: BTreeSet<String>,
+}
+
+impl Credentials {
+    pub fn note(&mut self, secret: &Value) {
+        for (key, value) in entries(secret) {
+            let value = value.trim().to_lowercase();
+            // A placeholder such as `password` is a part of many names.
+            if value.len() < SHORTEST || KEYS.contains(&value.as_str()) {
+                continue;
+            }
+            if KEYS.iter().any(|end| key.to_lowercase().ends_with(end)) {
+                self.by_key.insert(value);
+            } else if is_unlike_name(&value) {
+                self.by_appearance.insert(value);
+            }
+        }
+    }
+
+    /// Returns the passwords in some `names`, including those that `secrets` has found within longer values.
+    ///
+    /// A Secret often repeats a name that the user has `declared`, such as `cluster1`. A value in those names therefore
+    /// counts only if both its key and its appearance show a password.
+    pub fn found_in(&self, secrets: &Redactor, names: &str, declared: &str) -> Passwords {
+        let mut found = Passwords::found_in(secrets, names).0;
+        found.extend(self.by_key.union(&self.by_appearance).filter(|value| names.contains(*value)).cloned());
+        found.retain(|value| !declared.contains(value) || self.by_key.contains(value) && is_unlike_name(value));
+        Passwords(found)
+    }
+}
+
+/// Returns the keys of a Secret whose values are text, with those values.
+fn entries(secret: &Value) -> impl Iterator<Item = (&String, String)> {
+    let data = secret["data"].as_object().into_iter().flatten();
+    data.filter_map(|(key, value)| Some((key, String::from_utf8(STANDARD.decode(text(value)).ok()?).ok()?)))
 }
 
 /// Returns the parts of a text that are passwords by their position, whatever they look like.
@@ -63,6 +109,28 @@ fn parts(line: &str) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_loses_only_a_password() {
+        // The expected names are those of an object of the operator, and of one that the user has declared.
+        for (key, value, name, expected) in [
+            ("DB_PASSWORD", "swordfish\n", "a-swordfish", ["a-***", "a-swordfish"]),
+            ("token", "Xk93mQ7zLp", "a-xk93mq7zlp", ["a-***", "a-***"]),
+            ("cluster", "cluster1", "a-cluster1", ["a-***", "a-cluster1"]),
+            ("url", "pg://app:zk3pq9lm2x@db", "a-zk3pq9lm2x", ["a-***", "a-zk3pq9lm2x"]),
+            ("host", "my-db-0", "my-db-0", ["my-db-0"; 2]),
+            ("type", "Database", "a-database", ["a-database"; 2]),
+            ("password", "secret", "a-secret", ["a-secret"; 2]),
+            ("password", "admin", "a-admin", ["a-admin"; 2]),
+        ] {
+            let secret = serde_json::json!({"kind": "Secret", "data": {key: STANDARD.encode(value)}});
+            let mut secrets = Redactor::default();
+            note(&mut secrets, &secret);
+            let mut credentials = Credentials::default();
+            credentials.note(&secret);
+            assert_eq!(["", name].map(|declared| credentials.found_in(&secrets, name, declared).mask(name)), expected);
+        }
+    }
 
     #[test]
     fn a_password_within_a_value_is_masked_by_itself() {

@@ -163,6 +163,7 @@ pub fn investigate(
         deadline: Mutex::new(started.checked_add(options.time)),
         runs: AtomicUsize::new(0),
         meter: Meter::default(),
+        passwords: Mutex::default(),
     };
     let jobs = AtomicUsize::new(options.jobs);
     let further_samples =
@@ -252,11 +253,11 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
-        report.findings.iter().try_for_each(Finding::mask_files)?;
         let shortfall = shortfall(report, self.extras.into_inner(), self.unfinished.into_inner());
         if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
             outcome.doubt(doubt, &self.checks.accept);
         }
+        outcome.mask(&self.runner.passwords.into_inner())?;
         Ok(outcome)
     }
 

@@ -3,6 +3,7 @@
 use super::is_volatile;
 use confidential::Redactor;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// Returns whether a text mixes kinds of characters as a generated value does, and is neither an address nor a path.
 pub(crate) fn may_be_password(text: &str) -> bool {
@@ -14,13 +15,32 @@ pub(crate) fn may_be_password(text: &str) -> bool {
     !is_address && (is_mixed || !is_plain || (text.len() >= 16 && !text.contains(['_', '-'])))
 }
 
+/// Some values of Secrets that are masked even where a text has the name of a field or an object.
+#[derive(Debug, Default)]
+pub(crate) struct Passwords(pub BTreeSet<String>);
+
+impl Passwords {
+    /// Returns the values of Secrets in a text that look like passwords, and not like names.
+    pub fn found_in(secrets: &Redactor, text: &str) -> Passwords {
+        Passwords(secrets.found_in(&text.into()).into_iter().filter(|value| is_unlike_name(value)).collect())
+    }
+
+    pub fn mask(&self, text: &str) -> String {
+        let mut longest_first = Vec::from_iter(&self.0);
+        longest_first.sort_by_key(|value| Reverse(value.len()));
+        longest_first.into_iter().fold(text.to_owned(), |text, value| text.replace(value, "***"))
+    }
+}
+
+/// Returns whether a value looks like a password, and not like a name such as `my-db-0`.
+pub(crate) fn is_unlike_name(value: &str) -> bool {
+    let is_name = value.contains('-') && !value.contains(|c: char| c.is_ascii_uppercase());
+    may_be_password(value) && (!is_name || is_volatile(value))
+}
+
 /// Masks the passwords in a text with the paths of fields, in which a map key can be one.
 pub(crate) fn mask_paths(secrets: &Redactor, text: &str) -> String {
-    let is_name = |value: &str| value.contains('-') && !value.contains(|c: char| c.is_ascii_uppercase());
-    let mut found = secrets.found_in(&text.into());
-    found.retain(|value| may_be_password(value) && (!is_name(value) || is_volatile(value)));
-    found.sort_by_key(|value| Reverse(value.len()));
-    found.iter().fold(text.to_owned(), |text, value| text.replace(value, "***"))
+    Passwords::found_in(secrets, text).mask(text)
 }
 
 #[cfg(test)]

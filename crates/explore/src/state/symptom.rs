@@ -132,6 +132,26 @@ impl Symptom {
         texts.into_iter().flatten().for_each(|text| *text = secrets.redact(text));
     }
 
+    /// Returns the texts that can have the name of an object.
+    pub(crate) fn texts_mut(&mut self) -> Vec<&mut String> {
+        let (object, mut texts) = match self {
+            Symptom::Exited { .. } | Symptom::Silent {} => return Vec::new(),
+            Symptom::Unsettled { change } => return vec![change],
+            Symptom::StepFailed { step, message } => return vec![step, message],
+            Symptom::Deleted { object } | Symptom::Created { object, .. } | Symptom::Count { object, .. } => {
+                (object, Vec::new())
+            }
+            Symptom::Stuck { object, finalizers } => (object, vec![finalizers]),
+            Symptom::Regenerated { object, field } => (object, vec![field]),
+            Symptom::Mismatch { object, field, other } => (object, vec![field, &mut other.namespace, &mut other.name]),
+            Symptom::Field { object, field, actual, expected } => {
+                (object, [field].into_iter().chain(actual).chain(expected).collect())
+            }
+        };
+        texts.extend([&mut object.namespace, &mut object.name]);
+        texts
+    }
+
     /// Returns whether waiting cannot repair it.
     pub(crate) fn is_final(&self) -> bool {
         match self {
