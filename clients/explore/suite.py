@@ -751,6 +751,7 @@ def test_a_claim_in_use_must_not_be_deleted(work: Path) -> None:
         result = explore(work, 1, "--operator=./volumes.py deletes-used-claim", "--oracle=history", "-ojson", *steps)
         [finding] = json.loads(result.stdout)["findings"]
         assert finding["summary"] == "PersistentVolumeClaim default/data-db-1 is deleted without any fault.", finding
+        expect(finding["history"][-1], "still uses the deleted claim")
     explore(work, 1, "--replay", finding["replay"])
     explore(work, 0, "--replay", finding["replay"], "--operator=./volumes.py")
 

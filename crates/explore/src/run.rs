@@ -529,6 +529,9 @@ impl Run<'_> {
         .await?;
         let deletions = self.deleted_claims_in_use();
         if !deletions.is_empty() {
+            let text =
+                format!("a Pod or a workload still uses the deleted claim after {}s", self.clock.quiet.as_secs());
+            self.cluster.interceptor.state().journal.remark(Topic::Step, text);
             return Err(Stop::Diverged(deletions));
         }
         let mut state = self.cluster.interceptor.state();
