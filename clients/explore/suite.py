@@ -788,7 +788,7 @@ def test_an_interrupted_exploration_does_not_blame_the_time(work: Path) -> None:
 def test_the_time_limit_ends_a_setup_that_waits_for_a_webhook(work: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         rule = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"], "operations": ["CREATE"]}
-        webhook = {"name": "a.example.com", "clientConfig": {"url": f"https://127.0.0.1:{silent.getsockname()[1]}"}, "rules": [rule]}
+        webhook: dict[str, Any] = {"name": "a.example.com", "clientConfig": {"url": f"https://127.0.0.1:{silent.getsockname()[1]}"}, "rules": [rule]}
         webhook |= {"timeoutSeconds": 30, "sideEffects": "None", "admissionReviewVersions": ["v1"]}
         configuration = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "a"}}
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}}
