@@ -22,7 +22,7 @@ def delete_claims(name: str, first: int) -> None:
 
 
 def reconcile(database: Json) -> None:
-    metadata, replicas = database["metadata"], database["spec"]["replicas"]
+    metadata, replicas = database["metadata"], database.get("spec", {}).get("replicas", 1)
     name = metadata["name"]
     if "deletionTimestamp" in metadata:
         delete_claims(name, 0)
