@@ -55,7 +55,15 @@ impl<'a> Namespaces<'a> {
 
         // A namespace that was in use without a setting in the files is Argo CD's own, or is enabled elsewhere.
         let old_patterns = patterns(&old);
-        let used = old.iter().filter(|object| is_read(object)).map(|object| object.namespace());
+        // A deployer that has taken the place of its root is not among the objects.
+        let previous = review.old.deployers.iter().filter(|old| !old.is_unreached());
+        let previous = previous.filter(|old| old.parent.as_deref().is_some_and(|it| review.pairing.site(it) == home));
+        let used = old
+            .iter()
+            .copied()
+            .chain(previous.map(|old| &*old.object))
+            .filter(|object| is_read(object))
+            .map(|object| object.namespace());
         let mut names: BTreeSet<&str> = used.filter(|name| !lists_namespace(&old_patterns, name)).collect();
         names.extend(new.iter().filter(|object| is_installation(object)).map(|object| object.namespace()));
         Namespaces { names, patterns: patterns(&new) }

@@ -300,3 +300,12 @@ fn the_output_of_a_bootstrap_may_be_missing() {
     let report = review(&files[..2], &[("prod/flux.yaml", &bootstrap)]);
     assert_eq!(severities(&report, "does not exist"), ["warning"], "{report}");
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn the_namespace_of_an_unchanged_application_that_deploys_itself_is_watched() {
+    let application = APPLICATION.replace("name: prod, namespace: default", "name: in-cluster, namespace: argocd");
+    let application = application.replace("argocd}\nspec", "'{{ .Release.Namespace }}'}\nspec");
+    let files = [CHART, (TEMPLATE, &application.replace("path: apps", "path: chart"))];
+    expect(&review(&files, &[]), "not known to watch", false);
+}
