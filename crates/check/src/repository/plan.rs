@@ -346,16 +346,24 @@ impl<'a> Planner<'a> {
         let key = fold(key);
         let names_files = FILE_KEYS.contains(&key.as_str());
         if let Some(items) = value.as_array_mut().filter(|_| key == "files") {
-            // A generator accepts `KEY=PATH`.
-            let path = |item: &Value| {
-                Value::from(item.as_str().map(|text| text.split_once('=').map_or(text, |(_, path)| path)))
-            };
             return items
                 .iter()
                 .enumerate()
-                .all(|(i, item)| self.references(directory, &mut path(item), &place.child(i), true));
+                .all(|(index, item)| self.generator_file(directory, item, &place.child(index)));
         }
         !(names_files || PARENT_KEYS.contains(&key.as_str())) || self.references(directory, value, place, names_files)
+    }
+
+    /// Handles an entry in the `files` of a generator, which can be `KEY=PATH`.
+    fn generator_file(&mut self, directory: &Path, entry: &Value, place: &Place) -> bool {
+        let Some(text) = entry.as_str() else { return true };
+        match text.split_once('=') {
+            // The entry may be a password that belongs in `literals`, so the message does not quote it.
+            Some((key, path)) if !paths::clean(&directory.join(path)).is_file() && !path.contains("://") => {
+                self.fail(place, format!("the file for the key {key} does not exist"))
+            }
+            parts => self.references(directory, &mut parts.map_or(text, |(_, path)| path).into(), place, true),
+        }
     }
 
     /// Handles the files that `value` names. `is_file` is whether its strings are paths.

@@ -338,3 +338,12 @@ fn an_assignment_in_the_name_of_an_item_is_not_part_of_a_path() {
     let new = JOB.replace("name: a,", "name: a, env: [{name: A=swordfish}],");
     expect(&review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", JOB)], &[("apps/a.yaml", &new)]), "[name=A=", false);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_literal_among_the_files_of_a_generator_is_not_quoted() {
+    let generator = "secretGenerator: [{name: s, files: [password=swordfish]}]";
+    let report = review(&[("a.yaml", CONFIG_MAP)], &[("apps/kustomization.yaml", generator)]);
+    expect(&report, "the file for the key password does not exist", true);
+    expect(&report, "swordfish", false);
+}
