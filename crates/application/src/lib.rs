@@ -67,7 +67,7 @@ pub mod internal {
 
     /// Rendering with the properties that have no effect.
     pub mod review {
-        pub use crate::ops::review::{Review, UnknownProperty};
+        pub use crate::ops::review::{Review, UnknownProperty, Updates};
     }
 
     /// The Applications that `--semantics 0.5` would change.

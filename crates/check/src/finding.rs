@@ -58,7 +58,7 @@ pub(crate) enum Cause {
     MissingKind,
     /// A catalog's schema has a rule that versions of a CRD often differ in: an enum, a required field or a CEL rule.
     CatalogRule,
-    /// Admission does not allow the Pods or the claims that a controller creates from a workload's templates.
+    /// The server does not accept what a controller creates from an object's templates, such as a workload's Pods.
     RejectedTemplate,
     /// Another object lacks what this one refers to.
     Reference,

@@ -4,7 +4,7 @@ use crate::applications;
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{is_crd, type_of};
 use crate::sandbox::Sandbox;
-use application::internal::review::Review;
+use application::internal::review::{Review, Updates};
 use object::Value;
 use std::collections::HashSet;
 use tenancy::permit::template::PermitTemplate;
@@ -55,13 +55,24 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], 
     })
 }
 
-/// Returns all objects that an Application applies, apart from those of its charts, or `None` if some are unknown.
-pub(crate) fn preview(application: &Value, definitions: &[&Value], namespace: &str) -> Option<Vec<Value>> {
+/// What an Application applies.
+#[derive(Clone, Default)]
+pub(crate) struct Preview {
+    /// All objects, apart from those of charts.
+    pub objects: Vec<Value>,
+    /// The `helmchart` components that its workflow installs.
+    pub charts: Vec<String>,
+    pub updates: Updates,
+}
+
+/// Returns what an Application applies, or `None` if some of its objects are unknown.
+pub(crate) fn preview(application: &Value, definitions: &[&Value], namespace: &str) -> Option<Preview> {
     let definitions: Vec<Value> = definitions.iter().map(|definition| in_namespace(definition, namespace)).collect();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().ok()?;
-    let preview =
-        runtime.block_on(Review::offline(&in_namespace(application, namespace), &definitions)).preview.ok()?;
-    preview.omissions.iter().all(|omission| omission.message.ends_with(CHART_OMISSION)).then_some(preview.objects)
+    let review = runtime.block_on(Review::offline(&in_namespace(application, namespace), &definitions));
+    let preview = review.preview.ok()?;
+    let charts = preview.omissions.into_iter().map(|it| it.component.filter(|_| it.message.ends_with(CHART_OMISSION)));
+    Some(Preview { objects: preview.objects, charts: charts.collect::<Option<_>>()?, updates: review.updates })
 }
 
 fn in_namespace(object: &Value, default: &str) -> Value {

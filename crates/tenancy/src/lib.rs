@@ -42,6 +42,7 @@ pub mod internal {
     pub use crate::admission::namespaces::restoration_warning;
     pub use crate::admission::quota::webhooks::QuotaWebhooks;
     pub use crate::admission::rejection::Rejection;
+    pub use crate::admission::specs::validate_tenant;
     pub use crate::admission::unmanaged::Unmanaged;
     pub use crate::api::custom_quota::validate as validate_custom_quota;
     pub use crate::api::labels::FORMER_TENANT;

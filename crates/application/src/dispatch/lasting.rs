@@ -95,10 +95,7 @@ pub(crate) async fn change(
     };
     let change = compare(wanted)?;
     let Some(live) = live.filter(|_| matches!(change, Change::Recreate(_))) else { return Ok(change) };
-    let differs = |applied: &Value| {
-        let mut paths = strategy.recreate_fields.iter().map(|name| field::steps(name));
-        paths.any(|path| field::at(applied, &path) != field::at(declared, &path))
-    };
+    let differs = |applied: &Value| strategy.recreates(applied, declared);
     if !matches!(Box::pin(writer.decide_destruction(entry, live, origin, &differs)).await?, Verdict::Hold(_)) {
         return Ok(change);
     }

@@ -44,6 +44,14 @@ pub struct Strategy {
     pub recreate_fields: Vec<String>,
 }
 
+impl Strategy {
+    /// Returns whether two manifests differ in a field that cannot be changed.
+    pub(crate) fn recreates(&self, old: &Value, new: &Value) -> bool {
+        let mut paths = self.recreate_fields.iter().map(|name| field::steps(name));
+        paths.any(|path| field::at(old, &path) != field::at(new, &path))
+    }
+}
+
 /// Returns the write that brings `live` to the `desired` state.
 ///
 /// Fields that other clients have set are retained. Fields that were applied and are no longer declared are removed,

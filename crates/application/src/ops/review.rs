@@ -21,7 +21,7 @@ use crate::definition::declared::{Segment, Undeclared, undeclared};
 use crate::definition::kind::DefinitionKind;
 use crate::definition::library;
 use crate::definition::suggestion::NATIVE;
-use crate::policy;
+use crate::policy::{self, Policies};
 
 /// The most properties that are reported for one Application. Each one costs a rendering.
 const MAX_UNKNOWN: usize = 50;
@@ -37,6 +37,19 @@ pub struct Review {
     pub caveat: Option<String>,
     /// The parts to which release 0.2 gave another meaning.
     pub changed_meanings: Vec<String>,
+    /// How it updates its objects.
+    pub updates: Updates,
+}
+
+/// The `resource-update` policies of an Application, including those that it names.
+#[derive(Clone, Debug, Default)]
+pub struct Updates(Policies);
+
+impl Updates {
+    /// Returns whether an object is deleted and created again when its manifest changes from `old` to `new`.
+    pub fn recreate(&self, old: &Value, new: &Value) -> bool {
+        self.0.strategy(new).recreates(old, new)
+    }
 }
 
 /// A property that its definition ignores.
@@ -74,7 +87,10 @@ impl Review {
     }
 
     async fn of(catalogue: &Catalogue, application: &Value) -> Self {
-        let (preview, changed_meanings) = match dry_run::resolve(catalogue, application).await {
+        let resolved = dry_run::resolve(catalogue, application).await;
+        // Resolving a version validates its policies.
+        let policies = resolved.as_ref().ok().and_then(|version| Policies::read(&version.application).ok());
+        let (preview, changed_meanings) = match resolved {
             Ok(version) => (dry_run::preview(&version), version.meaning_warnings()),
             Err(error) => (Err(error), Vec::new()),
         };
@@ -95,7 +111,7 @@ impl Review {
                 }
             }
         }
-        Review { preview, unknown, caveat: None, changed_meanings }
+        Review { preview, unknown, caveat: None, changed_meanings, updates: Updates(policies.unwrap_or_default()) }
     }
 }
 

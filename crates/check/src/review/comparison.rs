@@ -2,6 +2,7 @@
 
 use super::fate::{Fate, Successors, Trigger};
 use super::loss::{self, Loss};
+use super::rendered::{self, Version};
 use super::uncompared::{self, Uncompared};
 use super::{
     Action, Change, Edits, Effects, FieldChange, NOT_COMPARED, Review, UpdateResult, diff, is_accepted, key, names,
@@ -12,6 +13,7 @@ use crate::inventory::phase::Phase;
 use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Extent, Operation, Site, Tool, Update};
 use crate::platform;
+use crate::repository::fields::list;
 use crate::settings::Settings;
 use object::Value;
 use std::collections::HashSet;
@@ -156,7 +158,7 @@ impl<'a> Comparison<'a, '_> {
                     review.doubt_about_update(position).filter(|_| is_forced && old.get("spec") != new.get("spec"));
                 let cause = doubt.map(|doubt| format!("{doubt}, and a rejected update recreates it"));
                 let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
-                let loss = loss.or(side_effect).or_else(|| loss::of_update(before, entry, review));
+                let loss = loss.or(side_effect).or_else(|| review.loss_of_update(before, entry));
                 self.record(entry, site, Action::Change, fields, loss);
             } else if entry.deployer.ignores(new) && !before.deployer.ignores(old) {
                 self.record(entry, site, Action::Orphan, Vec::new(), None);
@@ -377,7 +379,37 @@ impl<'a> Review<'a> {
     }
 
     fn loss_of_deletion(&self, old: &Entry, cause: &str) -> Option<Loss> {
-        loss::of_deletion(old, cause, self.renderings)
+        if !platform::is_application(&old.manifest.value) {
+            return loss::of_deletion(old, cause);
+        }
+        self.renderings.before(old).map_or(Some(Loss::Unknown), |preview| rendered::of_deletion(&preview, cause))
+    }
+
+    /// Returns the loss from an update that the server accepts.
+    fn loss_of_update(&self, before: &Entry, after: &Entry) -> Option<Loss> {
+        let (old, new) = (&before.manifest.value, &after.manifest.value);
+        if self.renderings.is_affected(after) {
+            let Some((previous, current)) = self.renderings.before(before).zip(self.renderings.after(after)) else {
+                return Some(Loss::Unknown);
+            };
+            let name = before.manifest.qualified_name();
+            let mut of_charts = self.old.entries.iter().filter(|entry| entry.deployer.name == name);
+            return rendered::of_update(
+                Version { application: old, preview: &previous },
+                Version { application: new, preview: &current },
+                of_charts.any(|entry| entry.has_password() || loss::is_at_stake(&entry.manifest.value)),
+            );
+        }
+        if !self.settings.reviews {
+            return None;
+        }
+        let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
+        if owners.iter().any(|owner| !old_owners.contains(owner)) {
+            let cause =
+                "the garbage collector deletes it unless the cluster has an owner with the UID that it now names";
+            return self.loss_of_deletion(before, cause).or_else(|| loss::of_spec(old, new));
+        }
+        loss::of_spec(old, new)
     }
 
     /// Returns why the cluster may reject the update of a current entry although no rejection was seen here.

@@ -1,8 +1,8 @@
 //! Decides whether deleting or updating an object destroys data.
 
 use super::harmless::{self, STORAGE_KEYS};
-use super::{Renderings, Review, volumes};
-use crate::input::{is_namespaced, qualified_name, type_of};
+use super::volumes;
+use crate::input::{is_namespaced, type_of};
 use crate::inventory::{Entry, Operation, Retained};
 use crate::platform;
 use crate::repository::fields::{entries, list, nodes, text};
@@ -65,13 +65,9 @@ pub(super) enum Loss {
     Unproven(String),
 }
 
-/// Returns the loss from deleting an object. `cause` says why it is deleted.
-pub(super) fn of_deletion(old: &Entry, cause: &str, renderings: &Renderings) -> Option<Loss> {
+/// Returns the loss from deleting any object but an Application. `cause` says why it is deleted.
+pub(super) fn of_deletion(old: &Entry, cause: &str) -> Option<Loss> {
     let object = &old.manifest.value;
-    if platform::is_application(object) {
-        let Some(objects) = renderings.before(old) else { return Some(Loss::Unknown) };
-        return of_rendered(&objects, &[], |names| format!("{cause}, together with {names}"));
-    }
     match data_of(old) {
         Some(data) if !may_create_data(object) => Some(Loss::Data(format!("{cause}, together with {data}"))),
         _ => may_own_data(object).then_some(Loss::Unknown),
@@ -81,30 +77,6 @@ pub(super) fn of_deletion(old: &Entry, cause: &str, renderings: &Renderings) -> 
 /// Describes the data that an entry holds.
 pub(super) fn data_of(entry: &Entry) -> Option<&'static str> {
     data_in(&entry.manifest.value).or(entry.has_password().then_some("the values that its chart has generated"))
-}
-
-/// Returns the loss from an update that the server accepts.
-pub(super) fn of_update(before: &Entry, after: &Entry, Review { renderings, settings, .. }: &Review) -> Option<Loss> {
-    let (old, new) = (&before.manifest.value, &after.manifest.value);
-    if renderings.is_affected(after) {
-        let Some((previous, current)) = renderings.before(before).zip(renderings.after(after)) else {
-            return Some(Loss::Unknown);
-        };
-        // A preview does not show in which clusters an object is, or whether its step runs.
-        if placement(old) != placement(new) && !lost_objects(&previous, &[]).is_empty() {
-            return Some(Loss::Unknown);
-        }
-        return of_rendered(&previous, &current, |names| format!("the update deletes {names}"));
-    }
-    if !settings.reviews {
-        return None;
-    }
-    let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
-    if owners.iter().any(|owner| !old_owners.contains(owner)) {
-        let cause = "the garbage collector deletes it unless the cluster has an owner with the UID that it now names";
-        return of_deletion(before, cause, renderings).or_else(|| of_spec(old, new));
-    }
-    of_spec(old, new)
 }
 
 /// Returns the loss from rendering a Secret again, whether or not its two versions differ here.
@@ -142,33 +114,6 @@ pub(super) fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
     may_hold_data.then(|| harmless::unproven_field(old, new)).flatten().map(Loss::Unproven)
 }
 
-/// Returns the loss between two renderings of an Application. `explain` turns the names of the lost objects into a sentence.
-fn of_rendered(before: &[Value], after: &[Value], explain: impl FnOnce(&str) -> String) -> Option<Loss> {
-    let names = lost_objects(before, after);
-    if !names.is_empty() {
-        return Some(Loss::Data(explain(&names.join(", "))));
-    }
-    before.iter().find_map(|old| match after.iter().find(|new| qualified_name(new) == qualified_name(old)) {
-        Some(new) => of_spec(old, new),
-        None => may_own_data(old).then_some(Loss::Unknown),
-    })
-}
-
-/// Returns the data that the objects of an Application have before an update but not after it.
-fn lost_objects(before: &[Value], after: &[Value]) -> Vec<String> {
-    let lost = |object: &Value| {
-        let name = qualified_name(object);
-        match after.iter().find(|other| qualified_name(other) == name) {
-            Some(successor) => {
-                let autoscalers = || [autoscaler_of(object, before.iter()), autoscaler_of(successor, after.iter())];
-                of_scaling(object, successor, autoscalers).map(|_| format!("claims of {name}"))
-            }
-            None => data_in(object).map(|_| name),
-        }
-    };
-    before.iter().filter_map(lost).collect()
-}
-
 /// Returns whether another value of a field can destroy data. `deploys` is whether the object deploys and deletes others, and
 /// `is_forced` whether it is recreated if its update is rejected.
 pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_forced: bool) -> bool {
@@ -192,7 +137,7 @@ pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_force
 pub(super) fn may_create_data(object: &Value) -> bool {
     let replicates_data = |resource: &Value| {
         let mut items = list(resource, &["rawItems"]).iter().chain(list(resource, &["namespacedItems"]));
-        !list(resource, &["generators"]).is_empty() || items.any(|item| data_in(item).is_some())
+        !list(resource, &["generators"]).is_empty() || items.any(is_at_stake)
     };
     match type_of(object) {
         (tenancy::api::GROUP, _, "TenantResource" | "GlobalTenantResource") => {
@@ -273,14 +218,6 @@ fn describes_objects(spec: &Value, object: &Value) -> bool {
     entries(spec, &[]).any(|(key, _)| is_source(key)) || data_in(object).is_none() && has_data(spec)
 }
 
-/// Returns the policies and the steps of an Application that decide whether and where its components are applied.
-fn placement(application: &Value) -> Vec<&Value> {
-    let parts =
-        list(application, &["spec", "policies"]).iter().chain(list(application, &["spec", "workflow", "steps"]));
-    let kinds = ["topology", "env-binding", "deploy", "step-group"];
-    parts.filter(|part| kinds.contains(&text(part, &["type"])) || part.get("if").is_some()).collect()
-}
-
 /// Returns whether an update changes how Argo CD builds or tracks objects, or edits a policy or a workflow that KubeVela
 /// Applications share.
 fn redirects_deployers(old: &Value, new: &Value) -> bool {
@@ -314,7 +251,7 @@ fn key(object: &Value) -> ObjectKey {
 }
 
 /// Describes the data that is lost when an object is deleted.
-fn data_in(object: &Value) -> Option<&'static str> {
+pub(super) fn data_in(object: &Value) -> Option<&'static str> {
     if !is_data(object) {
         // The claims that an operator creates for a custom resource usually have it as their owner.
         return has_operator_storage(object).then_some("the storage that its operator may delete");

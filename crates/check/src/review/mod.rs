@@ -13,6 +13,7 @@ mod obstacles;
 mod prerequisites;
 mod project;
 mod public;
+mod rendered;
 mod renderings;
 mod settings;
 mod uncompared;

@@ -3,7 +3,8 @@
 use crate::input::{qualified_name, type_of};
 use crate::inventory::Entry;
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::{parallel, platform};
+use crate::parallel;
+use crate::platform::{self, Preview};
 use object::{Map, Value, json};
 use std::collections::HashMap;
 
@@ -14,7 +15,7 @@ pub(crate) struct Renderings<'a> {
     definitions: [Vec<&'a Entry<'a>>; 2],
     namespace: &'a str,
     /// The key is the address of an entry. The value is `None` if some objects are unknown.
-    objects: HashMap<usize, Option<Vec<Value>>>,
+    objects: HashMap<usize, Option<Preview>>,
 }
 
 fn address(entry: &Entry) -> usize {
@@ -55,7 +56,11 @@ impl<'a> Renderings<'a> {
 
     /// Returns the Secrets among the rendered objects.
     pub fn secrets(&self) -> impl Iterator<Item = &Value> {
-        self.objects.values().flatten().flatten().filter(|object| type_of(object).2 == "Secret")
+        self.objects
+            .values()
+            .flatten()
+            .flat_map(|preview| &preview.objects)
+            .filter(|object| type_of(object).2 == "Secret")
     }
 
     /// Returns whether an entry is an Application that is edited, or that uses an edited definition.
@@ -69,25 +74,25 @@ impl<'a> Renderings<'a> {
     }
 
     /// Returns the objects of an Application of the previous revision, unless some are unknown.
-    pub(super) fn before(&self, entry: &Entry) -> Option<Vec<Value>> {
+    pub(super) fn before(&self, entry: &Entry) -> Option<Preview> {
         self.objects.get(&address(entry)).map_or_else(|| self.render(0, entry), Clone::clone)
     }
 
     /// Like [`Self::before`], for the current revision.
-    pub(super) fn after(&self, entry: &Entry) -> Option<Vec<Value>> {
+    pub(super) fn after(&self, entry: &Entry) -> Option<Preview> {
         self.objects.get(&address(entry)).map_or_else(|| self.render(1, entry), Clone::clone)
     }
 
     /// Returns the previous and the current objects of an Application, each under `rendered` and its name.
     pub(super) fn both(&self, old: &Entry, new: &Entry) -> Option<[Value; 2]> {
-        Some([self.before(old)?, self.after(new)?].map(|objects| {
+        Some([self.before(old)?, self.after(new)?].map(|Preview { objects, .. }| {
             let named: Map = objects.into_iter().map(|object| (qualified_name(&object), object)).collect();
             Map::from_iter([("rendered", named)]).into()
         }))
     }
 
     /// Renders an Application. A definition of its own site takes precedence over those of the same name elsewhere.
-    fn render(&self, side: usize, application: &Entry) -> Option<Vec<Value>> {
+    fn render(&self, side: usize, application: &Entry) -> Option<Preview> {
         let (own, others): (Vec<&Entry>, Vec<&Entry>) =
             self.definitions[side].iter().copied().partition(|it| it.deployer.site == application.deployer.site);
         let is_hidden = |other: &Entry| own.iter().any(|it| it.manifest.name() == other.manifest.name());

@@ -11,6 +11,7 @@ use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{pod_spec_path, type_of};
 use crate::inventory::{Entry, Site};
+use crate::platform::Preview;
 use crate::repository::fields::{entries, given, is_true, list, text};
 use object::{Value, json};
 use std::borrow::Cow;
@@ -198,14 +199,14 @@ impl Volumes {
     fn of_all<'a>(
         review: &Review<'a>,
         all: &[Entry],
-        render: fn(&Renderings<'a>, &Entry) -> Option<Vec<Value>>,
+        render: fn(&Renderings<'a>, &Entry) -> Option<Preview>,
     ) -> Vec<Self> {
         const KINDS: [&str; 3] = ["ConfigMap", "PersistentVolume", "PersistentVolumeClaim"];
         let inputs = Vec::from_iter(all.iter().filter(|it| KINDS.contains(&it.manifest.kind())));
         let of_entry = |entry: &Entry| {
             let site = &entry.deployer.site;
             let objects = match review.renderings.is_affected(entry) {
-                true => Cow::Owned(render(review.renderings, entry).unwrap_or_default()),
+                true => Cow::Owned(render(review.renderings, entry).unwrap_or_default().objects),
                 false => Cow::Borrowed(std::slice::from_ref(&entry.manifest.value)),
             };
             let find = |kind: &str, is_wanted: &dyn Fn(&Value) -> bool| {

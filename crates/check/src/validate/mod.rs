@@ -4,6 +4,7 @@ mod alternatives;
 mod interim;
 mod requests;
 mod templates;
+mod tenants;
 
 use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, Manifest, is_crd, type_of};

@@ -1,49 +1,84 @@
-//! Sends the Pods and the claims of workloads to the server, whose admission sees only those and not their templates.
+//! Sends the objects that controllers create from templates to the server, which validates only those and not the templates.
 
-use super::Runner;
+use super::{Runner, tenants};
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::{pod_spec_path, type_of};
-use crate::inventory::Request;
+use crate::inventory::{Method, Request};
 use crate::pipeline::Job;
 use crate::repository::fields::{list, nodes};
 use crate::unknown::contains_placeholder;
 use object::{Value, map};
 
-/// An object that a workload's controller creates.
+/// An object that the controller of a workload or of a tenant creates.
 struct Instance {
-    /// The position of the workload in its job.
-    workload: usize,
+    /// The position of its parent in the job.
+    parent: usize,
     /// The field with the template.
     field: String,
     object: Value,
+    form: Form,
 }
 
-/// Adds a warning to the `diagnostics` of each valid workload of a job whose Pods or claims the server rejects.
+/// How a parent declares an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Form {
+    /// The controller creates any number of objects.
+    Template,
+    /// The controller applies it on the server's side.
+    Manifest,
+    /// Like [`Form::Manifest`], but the parent has only the spec.
+    Spec,
+}
+
+impl Instance {
+    fn request(&self) -> Request {
+        match self.form {
+            Form::Template => Request::default(),
+            Form::Manifest | Form::Spec => Request { method: Method::ServerSide, ..Request::default() },
+        }
+    }
+
+    /// Returns the warning for its parent about an error of the server.
+    fn warning(&self, error: &Diagnostic) -> Diagnostic {
+        let (Instance { field, object, form, .. }, kind) = (self, type_of(&self.object).2);
+        let subject =
+            if *form == Form::Template { format!("{kind}s are") } else { format!("{kind} {} is", object.name()) };
+        let below = error.field.strip_prefix("spec.").filter(|_| *form == Form::Spec).unwrap_or(&error.field);
+        let field = if below.is_empty() { field.clone() } else { format!("{field}.{below}") };
+        let message = format!("its {subject} rejected: {}", error.message);
+        Diagnostic::new(Severity::Warning, &field, message).caused_by(Cause::RejectedTemplate)
+    }
+}
+
+/// Adds a warning to the `diagnostics` of each valid parent in a job whose objects the server rejects.
 pub(super) fn admit<E>(job: &Job, diagnostics: &mut [Vec<Diagnostic>], runner: &Runner<E>) -> Result<(), E> {
     // A stand-in for an unknown amount could violate any limit.
     let mut context = job.context.clone();
     context.retain(|object| type_of(object).2 != "LimitRange" || !contains_placeholder(object));
     let mut all = Vec::new();
-    for (position, ((object, _), own)) in job.objects.iter().zip(&*diagnostics).enumerate() {
+    for (position, ((object, _), own)) in job.objects.iter().zip(&mut *diagnostics).enumerate() {
         if own.iter().all(|diagnostic| diagnostic.severity != Severity::Error) {
-            all.extend(instances(position, object).into_iter().filter(|it| !has_unknown_amount(&it.object)));
+            own.extend(tenants::refusal(object));
+            let specs = tenants::of_tenant(object).into_iter().map(|declared| (declared, Form::Spec));
+            let items = tenants::of_replication(object).into_iter().map(|declared| (declared, Form::Manifest));
+            let applied =
+                specs.chain(items).map(|((field, object), form)| Instance { parent: position, field, object, form });
+            let created = instances(position, object).into_iter().chain(applied);
+            all.extend(created.filter(|it| !has_unknown_amount(&it.object)));
         }
     }
     if all.is_empty() {
         return Ok(());
     }
-    let objects = all.iter().map(|instance| (&instance.object, Request::default())).collect();
+    let objects = all.iter().map(|instance| (&instance.object, instance.request())).collect();
     let verdicts = runner(&Job { objects, context, old: Vec::new(), ..*job })?;
-    for (Instance { workload, field, object }, verdict) in all.iter().zip(verdicts) {
-        let Some(own) = diagnostics.get_mut(*workload) else { continue };
+    for (instance, verdict) in all.iter().zip(verdicts) {
+        let Some(own) = diagnostics.get_mut(instance.parent) else { continue };
         // The server has already warned about the template's Pod Security.
         let has_warning = own.iter().any(|diagnostic| diagnostic.message.contains("violate PodSecurity"));
         let is_repeated = |error: &Diagnostic| has_warning && error.message.contains("violates PodSecurity");
-        for error in verdict.iter().filter(|it| it.severity == Severity::Error && !is_repeated(it)) {
-            let message = format!("its {}s are rejected: {}", type_of(object).2, error.message);
-            let field = if error.field.is_empty() { field.clone() } else { format!("{field}.{}", error.field) };
-            own.push(Diagnostic::new(Severity::Warning, &field, message).caused_by(Cause::RejectedTemplate));
-        }
+        let is_error = |it: &Diagnostic| it.severity == Severity::Error || it.cause == Cause::UndeclaredField;
+        own.extend(verdict.iter().filter(|it| is_error(it) && !is_repeated(it)).map(|error| instance.warning(error)));
     }
     Ok(())
 }
@@ -66,7 +101,7 @@ fn instances(position: usize, workload: &Value) -> Vec<Instance> {
         };
         let spec = template.get("spec").cloned();
         let object = map! { "apiVersion" => "v1", "kind" => kind, "metadata" => metadata, "spec" => spec };
-        Instance { workload: position, field, object: object.into() }
+        Instance { parent: position, field, object: object.into(), form: Form::Template }
     };
     let mut pod = instance(path.join("."), "Pod", name, template);
     pod.object.set_at(&["metadata", "ownerReferences"], vec![owner(workload, name)].into());

@@ -32,7 +32,7 @@ pub(crate) mod quota;
 pub(crate) mod rejection;
 mod restores;
 mod rules;
-mod specs;
+pub(crate) mod specs;
 mod trust;
 pub(crate) mod unmanaged;
 pub mod webhooks;

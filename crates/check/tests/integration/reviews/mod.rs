@@ -1,6 +1,7 @@
 //! Reviews of a change between two copies of a repository.
 
 mod alternatives;
+mod applications;
 mod artifacts;
 mod builds;
 mod clusters;
@@ -28,6 +29,7 @@ mod refusals;
 mod releases;
 mod renames;
 mod sets;
+mod tenants;
 mod uncompared;
 mod updates;
 mod workloads;

@@ -72,12 +72,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
         "resourcepermittemplates" | "globalresourcepermittemplates" => {
             replications::validate(object).and_then(|()| PermitTemplate::read(object).map(drop))
         }
-        "tenants" => {
-            let spec: Spec = read_spec(object)?;
-            tenants::validate(&spec)?;
-            rules::validate(&spec.rules)?;
-            quotas::validate_rules(shared, request, object)
-        }
+        "tenants" => validate_tenant(object).and_then(|()| quotas::validate_rules(shared, request, object)),
         "tenantowners" => {
             read_spec::<Option<TenantOwner>>(object)?.iter().try_for_each(|it| check_subject("spec", &it.subject()))
         }
@@ -96,6 +91,17 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
         }
         _ => Ok(()),
     }
+}
+
+/// Runs the checks of a Tenant's spec that need no other object.
+///
+/// # Errors
+///
+/// Returns the first invalid field.
+pub fn validate_tenant(tenant: &Value) -> Result<(), String> {
+    let spec: Spec = read_spec(tenant)?;
+    tenants::validate(&spec)?;
+    rules::validate(&spec.rules)
 }
 
 /// Runs the checks that need requests, and warns about fields without effect. `object` is absent for a deletion.

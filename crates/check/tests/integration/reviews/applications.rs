@@ -1,0 +1,104 @@
+//! The data behind the objects that a KubeVela Application renders.
+
+use super::*;
+
+const HELM_RELEASE: &str = "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: db},
+  spec: {interval: 5m, values: {persistence: true}}}";
+const CHILD: &str = "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: db}, spec: {components: [
+  {name: db, type: worker, properties: {image: first}, traits: [{type: storage, properties: {pvc: [{name: old, mountPath: /d}]}}]}]}}";
+const WEB: &str = "{name: web, type: worker, properties: {image: web}}";
+
+fn application(component: &str, fields: &str) -> String {
+    let spec = format!("{{components: [{WEB}, {component}], {fields}}}");
+    format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: shop}}, spec: {spec}}}")
+}
+
+fn component_of(object: &str) -> String {
+    format!("{{name: db, type: k8s-objects, properties: {{objects: [{object}]}}}}")
+}
+
+fn claim() -> String {
+    component_of(&format!("{{{}}}", CLAIM.trim().replace('\n', ", ")))
+}
+
+fn review_edit(old: &str, new: &str) -> String {
+    review(&[("a.yaml", old), ("b.yaml", CONFIG_MAP)], &[("a.yaml", new)])
+}
+
+#[test]
+fn the_objects_of_a_rendered_deployer_are_unknown() {
+    for (object, old, new, is_unknown) in [
+        (HELM_RELEASE, "HelmRelease, metadata: {name: db}", "HelmRelease, metadata: {name: other}", true),
+        (HELM_RELEASE, "persistence: true", "persistence: false", true),
+        (HELM_RELEASE, "5m", "9m", false),
+        (CHILD, "name: old", "name: new", true),
+        (CHILD, "first", "second", false),
+    ] {
+        let written = application(&component_of(object), "");
+        expect(&review_edit(&written, &written.replace(old, new)), "not compared", is_unknown);
+        for removed in [&application("", "").replace("}, ]", "}]"), ""] {
+            expect(&review_edit(&written, removed), r#""severity":"warning""#, true);
+        }
+    }
+}
+
+#[test]
+fn a_policy_can_recreate_a_claim() {
+    for (field, is_lost) in [("spec.resources.requests.storage", true), ("spec.accessModes", false)] {
+        let rule = format!(
+            "{{selector: {{resourceTypes: [PersistentVolumeClaim]}}, strategy: {{recreateFields: [{field}]}}}}"
+        );
+        let old = application(
+            &claim(),
+            &format!("policies: [{{name: u, type: resource-update, properties: {{rules: [{rule}]}}}}]"),
+        );
+        expect(&review_edit(&old, &old.replace("1Gi", "2Gi")), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_step_with_a_new_condition_or_cluster_may_stop_applying_its_data() {
+    let old =
+        application(&claim(), "workflow: {steps: [{name: a, type: apply-component, properties: {component: db}}]}");
+    for (fields, is_unknown) in [("}, if: 'false'", true), (", cluster: paris}", true), ("}, timeout: 1m", false)] {
+        let new = old.replace("component: db}", &format!("component: db{fields}"));
+        expect(&review_edit(&old, &new), "not compared", is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_data_of_a_chart_depends_on_the_placement_of_its_component() {
+    let chart = "{name: db, type: helmchart, properties: {chart: {source: shop, repoURL: 'https://charts.example', version: 1.0.0}}}";
+    let placed = "policies: [{name: t, type: topology, properties: {clusters: [local]}},
+        {name: o, type: override, properties: {selector: [web, db]}}]";
+    let step = |name| format!("{{name: {name}, type: apply-component, properties: {{component: {name}}}}}");
+    let stepped = format!("workflow: {{steps: [{}, {}]}}", step("web"), step("db"));
+    for (template, has_data) in [(CLAIM, true), (CONFIG_MAP, false)] {
+        let cache = cache_with(template);
+        for (fields, old, new, is_moved) in [
+            (placed, "[local]", "[local], namespace: other", true),
+            (placed, "[web, db]", "[web]", true),
+            (placed, "image: web", "image: other", false),
+            (&stepped, &format!(", {}", step("db")), "", true),
+        ] {
+            let written = application(chart, fields);
+            let roots = [&written, &written.replace(old, new)].map(|text| repository(&[("a.yaml", text)]));
+            let cached = |root: &TempDir| Sources { cache: Some(cache.path().into()), ..sources(root.path()) };
+            let report = compare_sources(roots.each_ref().map(cached));
+            expect(&report, "the objects that a controller creates", has_data && is_moved);
+        }
+    }
+}
+
+/// Returns a cache that has the chart `shop` of `https://charts.example`.
+fn cache_with(template: &str) -> TempDir {
+    let cache = repository(&[CHART, (TEMPLATE, template)]);
+    let mut package = Command::new("helm");
+    assert!(package.args(["package", "chart", "-d", "charts"]).current_dir(&cache).output().unwrap().status.success());
+    let digest = ring::digest::digest(&ring::digest::SHA256, b"https://charts.example\nshop\n1.0.0");
+    let key = String::from_iter(digest.as_ref().iter().map(|byte| format!("{byte:02x}")));
+    let charts = cache.path().join("charts");
+    std::fs::rename(charts.join("shop-1.0.0.tgz"), charts.join(format!("{key}.tgz"))).unwrap();
+    cache
+}
