@@ -36,7 +36,8 @@ pub(crate) fn explain(
         Diagnostic::new(severity, field, format!("{NO_MATCHES} \"{kind}\" in version \"{api_version}\": {advice}"))
     };
     let is_built_in = is_built_in(catalogue, group);
-    let is_related = |r: &Resource| r.group == group || !r.is_custom() && (is_built_in || is_typo(&r.group, group));
+    let is_related =
+        |r: &Resource| r.group == group || !r.is_custom() && (is_built_in || is_misspelt_group(&r.group, group));
     let mut related: Vec<_> = catalogue.resources().filter(|resource| is_related(resource)).collect();
     related.sort_by_cached_key(|resource| (distance(&resource.kind, kind), resource.group != group));
     if let Some(span) = other_versions::of_kind(group, version, kind) {
@@ -90,6 +91,11 @@ pub(crate) fn lacks_crd(catalogue: &Catalogue, object: &Value) -> bool {
 fn is_built_in(catalogue: &Catalogue, group: &str) -> bool {
     // The group of a CRD contains a dot.
     !group.contains('.') || catalogue.group(group).is_some_and(|group| !group.custom)
+}
+
+/// Returns whether a group is a typo of a built-in one, or has only its first word before `.k8s.io`.
+fn is_misspelt_group(known: &str, written: &str) -> bool {
+    is_typo(known, written) || written.strip_suffix(".k8s.io") == known.split('.').next()
 }
 
 /// Allows one edit only: TCPRoute and TLSRoute, or `k8s.io` and `x-k8s.io`, are two apart.

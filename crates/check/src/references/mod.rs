@@ -23,6 +23,7 @@ use fields::{Reference, containers_of, references, undeclared_probe_ports};
 use object::internal::spelling::{distance, nearest};
 use object::{Map, Value};
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::IpAddr;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
@@ -80,7 +81,7 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                 }
             }
         }
-        found.extend(node_port_conflicts(&members).into_iter().filter(|_| site.is_cluster));
+        found.extend(allocation_conflicts(&members).into_iter().filter(|_| site.is_cluster));
     }
     found
 }
@@ -368,25 +369,31 @@ fn parts(target: &Manifest) -> Option<Vec<String>> {
     is_known.then_some(parts)
 }
 
-/// Returns a diagnostic for each node port that an earlier Service of the cluster has. The server would reject it.
-fn node_port_conflicts(members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {
-    let mut owners: HashMap<i64, Entry> = HashMap::new();
+/// Returns the node ports and the address that a Service requests, each after its field.
+fn allocations(service: &Value) -> impl Iterator<Item = (String, String)> {
+    let ports = list(service, &["spec", "ports"]).iter().enumerate().filter_map(|(index, port)| {
+        let number = port.get("nodePort").and_then(Value::as_int).filter(|number| *number != 0)?;
+        Some((format!("spec.ports[{index}].nodePort"), format!("the port {number}")))
+    });
+    let address = service.str_at(&["spec", "clusterIP"]).and_then(|text| text.parse::<IpAddr>().ok());
+    ports.chain(address.map(|address| ("spec.clusterIP".to_owned(), format!("the address {address}"))))
+}
+
+/// Returns a diagnostic for each node port and address that an earlier Service of the cluster has. The server would reject it.
+fn allocation_conflicts(members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {
+    let mut owners: HashMap<String, Entry> = HashMap::new();
     let mut found = Vec::new();
     for (position, entry) in
         members.iter().filter(|(_, it)| it.manifest.kind() == "Service" && it.deployer.doubt.is_none())
     {
-        for (index, port) in list(&entry.manifest.value, &["spec", "ports"]).iter().enumerate() {
-            let Some(number) = port.get("nodePort").and_then(Value::as_int).filter(|number| *number != 0) else {
-                continue;
-            };
-            let owner = owners.entry(number).or_insert(*entry);
+        for (field, allocated) in allocations(&entry.manifest.value) {
+            let owner = owners.entry(allocated.clone()).or_insert(*entry);
             if name(owner.manifest) != name(entry.manifest) {
                 // Two roots may be meant for two clusters of one name.
                 let is_proven = owner.deployer.top().name == entry.deployer.top().name;
                 let severity = if is_proven { Severity::Error } else { Severity::Warning };
-                let field = format!("spec.ports[{index}].nodePort");
                 let message =
-                    format!("{field}: the port {number} is already allocated to {}", owner.manifest.qualified_name());
+                    format!("{field}: {allocated} is already allocated to {}", owner.manifest.qualified_name());
                 found.push((*position, Diagnostic::new(severity, &field, message).caused_by(Cause::Reference)));
             }
         }

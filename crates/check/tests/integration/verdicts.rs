@@ -231,3 +231,13 @@ fn allocated_node_ports_of_the_previous_release_avoid_specified_ones() {
 fn documents_separated_by_carriage_returns_name_the_cause() {
     expect(check(&["apiVersion: v1\rkind: Pod\r---\rb: 2\r"]), &["convert the line endings"]);
 }
+
+#[test]
+fn a_built_in_kind_in_a_shortened_group_is_an_error() {
+    let object = |version: &str, kind: &str| {
+        check(&[&format!("{{apiVersion: {version}, kind: {kind}, metadata: {{name: a}}}}")])
+    };
+    expect(object("rbac.k8s.io/v1", "Role"), &["use rbac.authorization.k8s.io/v1"]);
+    expect(object("batch.k8s.io/v1", "CronJob"), &["use batch/v1"]);
+    expect(object("autoscaling.k8s.io/v1", "VerticalPodAutoscaler"), &["not checked"]);
+}

@@ -367,3 +367,19 @@ fn deleting_the_target_of_a_custom_resource_is_a_warning() {
         expect_warning(&edit(APPLICATION, &[&other], &[&other, &user]), None);
     }
 }
+
+#[test]
+fn two_services_of_a_cluster_cannot_have_one_address() {
+    let service = |name: &str, address: &str| {
+        format!(
+            "{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {{clusterIP: {address}, ports: [{{port: 80}}]}}}}"
+        )
+    };
+    for (first, second, expected) in
+        [("10.0.0.9", "10.0.0.9", &["error"][..]), ("10.0.0.9", "10.0.0.8", &[]), ("None", "None", &[])]
+    {
+        let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &service("a", first))];
+        let report = review(&files, &[("apps/b.yaml", &service("b", second))]);
+        assert_eq!(severities(&report, "is already allocated"), expected, "{report}");
+    }
+}
