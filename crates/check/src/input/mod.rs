@@ -60,8 +60,8 @@ pub struct Manifest {
     pub(crate) ends_with_revision: bool,
     /// Whether it is a Secret or a ConfigMap whose chart generates other values in each rendering. It is set only for a review.
     pub(crate) has_generated_data: bool,
-    /// Whether the installation, upgrade or sync that renders it is known to replace those values.
-    pub(crate) is_regenerated: bool,
+    /// The names of those values that the installation, upgrade or sync that renders it is known to replace.
+    pub(crate) regenerated: Vec<String>,
     /// Whether it is a Namespace that Argo CD applies for `managedNamespaceMetadata`, and never deletes.
     pub(crate) is_untracked: bool,
     /// Its chart renders it only if the cluster has some of these APIs, which the repository does not show.
@@ -178,7 +178,7 @@ impl Manifest {
             is_chart_crd: false,
             ends_with_revision: false,
             has_generated_data: false,
-            is_regenerated: false,
+            regenerated: Vec::new(),
             is_untracked: false,
             assumed_apis: Vec::new(),
             helm_output: None,

@@ -1,6 +1,6 @@
 //! The harm that the next sync or upgrade does to an object, whenever it comes and whatever triggers it.
 
-use super::{Entry, Method, Operation, Removal, Update};
+use super::{Entry, Method, Operation, Removal, Retained, Tool, Update};
 use crate::repository::fields::given;
 
 /// A standing hazard with its cause. A later variant is worse.
@@ -10,6 +10,8 @@ pub(crate) enum Hazard {
     Rejection,
     /// A rollout that fails deletes the object.
     DeletionOnFailure(&'static str),
+    /// Each sync replaces the values that its chart generates.
+    Regeneration,
     /// Each rollout deletes the object.
     Deletion(&'static str),
 }
@@ -19,7 +21,8 @@ impl Hazard {
         match self {
             Hazard::Rejection => 0,
             Hazard::DeletionOnFailure(_) => 1,
-            Hazard::Deletion(_) => 2,
+            Hazard::Regeneration => 2,
+            Hazard::Deletion(_) => 3,
         }
     }
 }
@@ -29,6 +32,20 @@ impl Entry<'_> {
     pub fn added_hazard(&self, before: Option<&Entry>) -> Option<Hazard> {
         let hazard = self.hazard()?;
         before.and_then(Entry::hazard).is_none_or(|known| known.rank() < hazard.rank()).then_some(hazard)
+    }
+
+    /// Returns whether an update to this version replaces one of the values that a chart has generated for `rendered`.
+    pub fn replaces_passwords_of(&self, rendered: &Entry) -> bool {
+        let (object, keys) = (&self.manifest.value, &rendered.manifest.regenerated);
+        let retained = Retained::of(self.deployer, object);
+        rendered.has_password()
+            && !self.deployer.runs_as_hook(object)
+            && keys.iter().any(|key| !retained.keeps_value(object, key))
+    }
+
+    /// Returns whether any sync of its deployer renders and applies it again. Helm does so only if the release changes.
+    pub fn is_rendered_by_each_sync(&self) -> bool {
+        self.deployer.tool == Tool::Argo && !self.deployer.skips_unchanged()
     }
 
     /// Returns the worst effect of a rollout that does not edit the object. It depends on one revision only.
@@ -44,6 +61,9 @@ impl Entry<'_> {
         let is_hook = deployer.runs_as_hook(object);
         if manifest.ends_with_revision && !is_hook && deployer.deletes(object, Removal::Prune) {
             return Some(Hazard::Deletion("the next revision of its release has no object of this name"));
+        }
+        if self.is_rendered_by_each_sync() && self.replaces_passwords_of(self) {
+            return Some(Hazard::Regeneration);
         }
         if let Some(cause) =
             deployer.deletion_on_failure(object, self, Operation::Upgrade).filter(|_| deployer.tracks(manifest))

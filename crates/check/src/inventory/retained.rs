@@ -41,9 +41,10 @@ impl Retained {
         covers("volumeName") && (covers("storageClassName") || claim.at(&["spec", "storageClassName"]).is_some())
     }
 
-    /// Returns whether an update keeps values of a Secret.
-    pub fn keeps_data(&self) -> bool {
-        self.paths.iter().any(|path| path.first().is_some_and(|key| key == "data"))
+    /// Returns whether an update keeps one value of a Secret or a ConfigMap. `stringData` overrides a retained `data`.
+    pub fn keeps_value(&self, object: &Value, key: &str) -> bool {
+        let section = if object.at(&["stringData", key]).is_some() { "stringData" } else { "data" };
+        self.paths.iter().any(|path| *path == [section] || *path == [section, key])
     }
 
     /// Returns a copy of `old` that does not differ from `new` in the retained fields, if there are any.
@@ -66,12 +67,15 @@ fn pointer_steps(pointer: &str) -> Vec<String> {
     pointer.split('/').skip(1).map(|step| step.replace("~1", "/").replace("~0", "~")).collect()
 }
 
-/// Parses an expression such as `.spec.ports[]?.name`.
+/// Parses an expression such as `.spec.ports[]?.name` or `.data["admin-password"]`.
 fn jq_steps(expression: &str) -> Option<Vec<String>> {
     let dotted = expression.trim().strip_prefix('.')?.replace('?', "").replace('[', ".[");
     let step = |written: &str| {
         let key = if written == EACH { EACH } else { written.trim_matches(['[', ']']) };
-        (key == EACH || !key.is_empty() && key.chars().all(char::is_alphanumeric)).then(|| key.to_owned())
+        let quoted =
+            key.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).filter(|it| !it.contains(['"', '\\']));
+        let is_plain = key == EACH || !key.is_empty() && key.chars().all(char::is_alphanumeric);
+        quoted.or(is_plain.then_some(key)).map(str::to_owned)
     };
     dotted.split('.').map(step).collect()
 }

@@ -3,7 +3,7 @@
 use super::harmless::{self, STORAGE_KEYS};
 use super::volumes;
 use crate::input::{is_namespaced, type_of};
-use crate::inventory::{Entry, Operation, Retained};
+use crate::inventory::{Entry, Operation};
 use crate::platform;
 use crate::repository::fields::{entries, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
@@ -82,10 +82,15 @@ pub(super) fn data_of(entry: &Entry) -> Option<&'static str> {
 /// Returns the loss from rendering a Secret again, whether or not its two versions differ here.
 pub(super) fn of_regeneration(before: &Entry, after: &Entry, operation: Operation) -> Option<Loss> {
     let is_fixed = before.has_password() && !after.manifest.has_generated_data;
-    let is_replaced = (is_fixed || after.manifest.is_regenerated && after.has_password())
-        && !after.deployer.runs_as_hook(&after.manifest.value)
-        && (operation == Operation::Install || before.deployer.is_upgraded_to(after.deployer))
-        && !Retained::of(after.deployer, &after.manifest.value).keeps_data();
+    let is_lost = match is_fixed {
+        // A value that `lookup` has kept is not among the regenerated ones.
+        true => before.manifest.regenerated.is_empty() || after.replaces_passwords_of(before),
+        false => after.replaces_passwords_of(after),
+    };
+    let is_rendered = operation == Operation::Install
+        || before.deployer.is_upgraded_to(after.deployer)
+        || after.is_rendered_by_each_sync();
+    let is_replaced = is_lost && is_rendered;
     let rollout = if operation == Operation::Install { "installation" } else { "upgrade" };
     is_replaced.then(|| match is_fixed {
         true => Loss::Data("its chart no longer generates its values, so the present ones are replaced".to_owned()),

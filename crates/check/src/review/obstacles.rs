@@ -224,6 +224,7 @@ fn standing_hazard(added: &Entry) -> Option<String> {
     Some(match added.added_hazard(None)? {
         Hazard::Rejection => format!("{name} replaces it in each later rollout, which fails once it is bound"),
         Hazard::DeletionOnFailure(cause) => format!("a later rollout of {name} can delete its data: {cause}"),
+        Hazard::Regeneration => format!("each later sync of {name} replaces the values that its chart generates"),
         Hazard::Deletion(cause) => format!("a later rollout of {name} deletes its data: {cause}"),
     })
 }

@@ -87,12 +87,14 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             Rendering { installed: Some(&installed[..]), ..Rendering::new(context, release, version, &release.flags) };
         let reinstalled = (is_random && reads_cluster).then(|| reinstallation.locate().ok()).flatten();
         for manifest in &mut build.manifests {
-            manifest.has_generated_data = has_other_values(manifest, &installed);
-            let mut copies = reinstalled.iter().flat_map(|other| &other.manifests);
-            let is_replaced = |copy: &Manifest| {
-                copy.qualified_name() == manifest.qualified_name() && has_other_values(copy, &installed)
+            let generated = other_values(manifest, &installed);
+            manifest.has_generated_data = !generated.is_empty();
+            let copies = reinstalled.iter().flat_map(|other| &other.manifests);
+            let copies = copies.filter(|copy| copy.qualified_name() == manifest.qualified_name());
+            manifest.regenerated = match reads_cluster && manifest.has_generated_data {
+                true => copies.flat_map(|copy| other_values(copy, &installed)).collect(),
+                false => generated,
             };
-            manifest.is_regenerated = manifest.has_generated_data && (!reads_cluster || copies.any(is_replaced));
         }
         let upgrade = |revision, installed| Rendering {
             revision: reads_revision.then_some(revision),
@@ -106,8 +108,8 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             && let Some(mut upgraded) =
                 simulated.or_else(|| variant(upgrade(2, None), "as an upgrade", Opaque::Upgrade, &mut build))
         {
-            for manifest in &mut upgraded.manifests {
-                manifest.is_regenerated = is_random && is_exact && has_other_values(manifest, &installed);
+            for manifest in upgraded.manifests.iter_mut().filter(|_| is_random && is_exact) {
+                manifest.regenerated = other_values(manifest, &installed);
             }
             add_upgrade(upgraded.manifests, &mut build);
         }
@@ -148,10 +150,10 @@ fn variant(rendering: Rendering<'_>, title: &str, unknown: Opaque, build: &mut B
 /// Adds the objects of an upgrade to those of the installation, and marks the ones that only one of them has.
 fn add_upgrade(mut upgraded: Vec<Manifest>, build: &mut Build) {
     for manifest in &mut upgraded {
-        manifest.has_generated_data = has_other_values(manifest, &build.manifests);
+        manifest.has_generated_data = !other_values(manifest, &build.manifests).is_empty();
     }
     for installed in &mut build.manifests {
-        installed.has_generated_data |= has_other_values(installed, &upgraded);
+        installed.has_generated_data |= !other_values(installed, &upgraded).is_empty();
         match upgraded.iter().position(|upgraded| upgraded.value == installed.value) {
             Some(position) => drop(upgraded.remove(position)),
             None => installed.phase = Some(Phase::Install),
@@ -189,13 +191,12 @@ fn passwords(manifest: &Manifest) -> Vec<(String, String)> {
     }
 }
 
-/// Returns whether an object lacks a password that it has in another rendering.
-fn has_other_values(manifest: &Manifest, others: &[Manifest]) -> bool {
+/// Returns the names of the passwords that an object has in another rendering, and lacks in this one.
+fn other_values(manifest: &Manifest, others: &[Manifest]) -> Vec<String> {
     let other = others.iter().find(|other| other.qualified_name() == manifest.qualified_name());
-    other.filter(|other| other.value != manifest.value).is_some_and(|other| {
-        let own = passwords(manifest);
-        passwords(other).iter().any(|password| !own.contains(password))
-    })
+    let Some(other) = other.filter(|other| other.value != manifest.value) else { return Vec::new() };
+    let own = passwords(manifest);
+    passwords(other).into_iter().filter(|password| !own.contains(password)).map(|(name, _)| name).collect()
 }
 
 /// Marks the objects that end with their revision. For a review, it also adds those that differ in the next one.
@@ -208,7 +209,7 @@ fn add_next_revision(rendering: Rendering<'_>, build: &mut Build) {
         next.manifests.retain(|later| later.value != current.value);
         for later in next.manifests.iter_mut().filter(|later| later.qualified_name() == current.qualified_name()) {
             later.has_generated_data = current.has_generated_data;
-            later.is_regenerated = current.is_regenerated;
+            later.regenerated.clone_from(&current.regenerated);
         }
     }
     if reviews {

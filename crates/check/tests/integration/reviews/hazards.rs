@@ -94,3 +94,62 @@ fn argo_cd_replaces_a_key_that_only_an_installation_should_generate() {
         expect(&review(&files, &[("chart/templates/b.yaml", CONFIG_MAP)]), "data loss", is_lost);
     }
 }
+
+const PASSWORDS: &str = "apiVersion: v1
+kind: Secret
+metadata: {name: s}
+data:
+  password: {{ randAlphaNum 16 | b64enc }}
+  admin-password: {{ randAlphaNum 16 | b64enc }}
+";
+
+/// Returns an Application that retains the fields of Secrets that a rule selects.
+fn retaining(rule: &str) -> String {
+    let settings = format!(
+        "ignoreDifferences: [{{kind: Secret, {rule}}}], syncPolicy: {{syncOptions: [RespectIgnoreDifferences=true], "
+    );
+    APPLICATION.replace("syncPolicy: {", &settings)
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn argo_cd_must_retain_each_generated_value() {
+    for (rule, section, is_lost) in [
+        ("jsonPointers: [/data/admin-password]", "data", true),
+        ("jsonPointers: [/data/admin-password, /data/password]", "data", false),
+        (r#"jqPathExpressions: ['.data["admin-password"]', .data.password]"#, "data", false),
+        ("jsonPointers: [/data]", "stringData", true),
+    ] {
+        let application = retaining(rule).replace("path: apps", "path: chart");
+        let secret = PASSWORDS.replace("\ndata", &format!("\n{section}"));
+        let files = [CHART, ("shop.yaml", &application), (TEMPLATE, &secret)];
+        expect(&review(&files, &[("chart/values.yaml", "tag: two")]), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn any_sync_of_argo_cd_replaces_a_generated_value() {
+    let protected = retaining("jsonPointers: [/data]");
+    let exposed = protected.replace("RespectIgnoreDifferences", "CreateNamespace");
+    let edited = format!("{CONFIG_MAP}data: {{a: b}}");
+    let cache = tempfile::tempdir().unwrap();
+    for (application, edit, is_lost) in [
+        (&protected, ("shop.yaml", &exposed), true),
+        (&protected, ("apps/own.yaml", &edited), false),
+        (&exposed, ("apps/own.yaml", &edited), true),
+        (&exposed, ("other/a.yaml", &edited), false),
+    ] {
+        let files = [
+            ("shop.yaml", application.as_str()),
+            ("apps/kustomization.yaml", "{resources: [own.yaml], helmCharts: [{name: shop}]}"),
+            ("apps/own.yaml", CONFIG_MAP),
+            ("apps/charts/shop/Chart.yaml", CHART.1),
+            ("apps/charts/shop/templates/a.yaml", PASSWORDS),
+        ];
+        let roots = [repository(&files), repository(&[&files[..], &[(edit.0, edit.1)]].concat())];
+        let cached =
+            |root: &TempDir| Sources { cache: Some(cache.path().into()), caches_builds: true, ..sources(root.path()) };
+        expect(&compare_sources(roots.each_ref().map(cached)), "data loss", is_lost);
+    }
+}
