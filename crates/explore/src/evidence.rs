@@ -27,16 +27,12 @@ enum Signal {
     Problem,
 }
 
-/// Returns the custom resources that were not ready after any step. Unless a field proves readiness, a condition that
-/// reports a problem overrides a phase. The name of another field, such as `failoverMode`, is too weak a sign.
+/// Returns the custom resources that were not ready after any step.
 pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTreeSet<&Id> {
     let mut reports = BTreeMap::<&Id, Vec<(Option<bool>, bool)>>::new();
     for state in states {
-        let problems = problems(state);
         for object in state.objects.iter().filter(|object| object.id.builtin_kind().is_empty()) {
-            let is_failing = strictness == Strictness::Strict
-                && !has_result(&object.fields)
-                && problems.iter().any(|(id, path)| **id == object.id && VERDICTS.iter().any(|it| is_within(path, it)));
+            let is_failing = strictness == Strictness::Strict && is_failing(&object.fields);
             reports.entry(&object.id).or_default().push((readiness(&object.fields), is_failing));
         }
     }
@@ -150,11 +146,23 @@ pub(crate) fn problems(state: &Checkpoint) -> BTreeSet<(&Id, &str)> {
     problems.collect()
 }
 
-/// Returns the custom resources of `before` that report a further problem in `after`. A correct operator may stop
-/// reconciling them, and leave their objects as they are.
-pub(crate) fn halted<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet<&'a Id> {
+/// Returns the problems that may have stopped the operator in a new cluster. A resource that has become ready there has
+/// none, whatever else its status reports. In an existing cluster, its readiness could date from an earlier version.
+pub(crate) fn obstacles(fresh: &Checkpoint) -> BTreeSet<(&Id, &str)> {
+    let is_ready = |fields: &Fields| {
+        let reported = Readiness::field(fields).map(|(_, value)| Readiness::of(&value.to_string()));
+        reported == Some(Readiness::Ready) && !is_failing(fields)
+    };
+    let mut problems = problems(fresh);
+    problems.retain(|(id, _)| !fresh.objects.iter().any(|object| object.id == **id && is_ready(&object.fields)));
+    problems
+}
+
+/// Returns the custom resources of `before` that have a further problem among the `later` ones. A correct operator may
+/// stop reconciling them, and leave their objects as they are.
+pub(crate) fn halted<'a>(before: &Checkpoint, later: BTreeSet<(&'a Id, &str)>) -> BTreeSet<&'a Id> {
     let known = problems(before);
-    let resources = problems(after).into_iter().filter(|problem| !known.contains(problem)).map(|(id, _)| id);
+    let resources = later.into_iter().filter(|problem| !known.contains(problem)).map(|(id, _)| id);
     resources.filter(|id| before.objects.iter().any(|object| object.id == **id)).collect()
 }
 
@@ -180,6 +188,13 @@ fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
 /// Returns whether an object is ready, if it reports that.
 fn readiness(fields: &Fields) -> Option<bool> {
     Readiness::field(fields).map(|(_, value)| Readiness::of(&value.to_string()) != Readiness::NotReady)
+}
+
+/// Returns whether the last reconciliation has failed. Unless a field proves readiness, a condition that reports a
+/// problem overrides a phase. The name of another field, such as `failoverMode`, is too weak a sign.
+fn is_failing(fields: &Fields) -> bool {
+    let mut verdicts = status(fields).filter(|(path, _)| VERDICTS.iter().any(|verdict| is_within(path, verdict)));
+    !has_result(fields) && verdicts.any(|(path, value)| signal(path, value) == Signal::Problem)
 }
 
 /// Returns whether a status reports a result and no problem.
@@ -232,10 +247,29 @@ mod tests {
         };
         for (old, new, expected) in [("Running", "Failed", "bc"), ("Failed", "Failed", ""), ("Failed", "Running", "")] {
             let [before, after] = [old, new].map(state);
-            let names: String = before.dependents(&halted(&before, &after)).iter().map(|id| &*id.name).collect();
+            let names: String =
+                before.dependents(&halted(&before, problems(&after))).iter().map(|id| &*id.name).collect();
             assert_eq!(names, expected, "{old} {new}");
         }
-        assert!(halted(&Checkpoint::default(), &state("Failed")).is_empty());
+        assert!(halted(&Checkpoint::default(), problems(&state("Failed"))).is_empty());
+    }
+
+    #[test]
+    fn a_resource_that_becomes_ready_has_no_obstacle() {
+        let condition = |name: &str, status: &str| json!({"type": name, "status": status});
+        for (status, expected) in [
+            (json!({"conditions": [condition("Ready", "True"), condition("MetricsReady", "False")]}), 0),
+            (json!({"conditions": [condition("Ready", "True")], "failoverEnabled": true}), 0),
+            (json!({"phase": "Running", "failoverEnabled": true}), 0),
+            (json!({"conditions": [condition("Ready", "False")]}), 1),
+            (json!({"phase": "Running", "conditions": [condition("Reconciled", "False")]}), 1),
+            (json!({"phase": "Paused"}), 1),
+            (json!({"lastError": "no route"}), 1),
+        ] {
+            let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "status": status});
+            let objects = vec![Rules::default().reduce(object).unwrap().into()];
+            assert_eq!(obstacles(&Checkpoint { objects, ..Checkpoint::default() }).len(), expected, "{status}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The undisturbed runs of a sequence.
 
 use crate::custody::{Intent, Period};
-use crate::evidence::halted;
+use crate::evidence::{halted, problems};
 use crate::perturbation::{Fault, Perturbation};
 use crate::recording::Recording;
 use crate::run::{Guide, Runner};
@@ -91,7 +91,7 @@ impl Reference {
         let mut steps = BTreeMap::new();
         for step in perturbation.last_step()..states.len() {
             for run in runs.iter() {
-                resources = &resources & &halted(&run.checkpoints[perturbation.step], &run.checkpoints[step]);
+                resources = &resources & &halted(&run.checkpoints[perturbation.step], problems(&run.checkpoints[step]));
             }
             if resources.is_empty() {
                 break;

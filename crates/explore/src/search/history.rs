@@ -1,7 +1,7 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{ATTEMPTS, REFERENCES, Search};
-use crate::evidence::{halted, problems};
+use crate::evidence::{halted, obstacles, problems};
 use crate::inputs::{self, Differences};
 use crate::recording::Recording;
 use crate::reference::{self, Reference};
@@ -244,7 +244,7 @@ impl<'a> History<'a> {
         })
     }
 
-    /// Returns whether a state reports a problem that the first versions of the user's manifests do not cause. An
+    /// Returns whether a new cluster has an obstacle that the first versions of the user's manifests do not cause. An
     /// operator that cannot use a value stops halfway in a new cluster, but keeps its objects in an existing one.
     fn has_new_problem(&self, state: &Checkpoint) -> bool {
         let runs = self.given.runs.read_recursive();
@@ -252,7 +252,7 @@ impl<'a> History<'a> {
         let first_versions = (0..=actions.len()).take_while(|step| !inputs::has_history(&actions[..*step])).count();
         let known =
             runs.iter().flat_map(|run| run.checkpoints.iter().take(first_versions)).flat_map(problems).collect();
-        !problems(state).is_subset(&known)
+        !obstacles(state).is_subset(&known)
     }
 
     /// Reports a symptom that `first` has after the last of some steps if it repeats, with the fewest steps that show it.
@@ -362,7 +362,7 @@ fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
 fn is_kept_by_halted_owner(difference: &Symptom, earlier: &[Checkpoint], fresh: &Checkpoint) -> bool {
     let Symptom::Count { object, actual, expected } = difference else { return false };
     let kept = |state: &Checkpoint| {
-        state.dependents(&halted(state, fresh)).into_iter().filter(|id| object.stands_for(id)).count()
+        state.dependents(&halted(state, obstacles(fresh))).into_iter().filter(|id| object.stands_for(id)).count()
     };
     actual > expected && earlier.iter().any(|state| kept(state) >= *actual)
 }
