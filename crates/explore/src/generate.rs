@@ -5,7 +5,7 @@
 
 use crate::edit::{Edit, to_json};
 use crate::scenario::Manifest;
-use crate::state::{items, text};
+use crate::state::{flatten, items, text};
 use fnv::FnvHasher;
 use regex::Regex;
 use serde_json::{Map, Value, json};
@@ -52,8 +52,15 @@ pub(crate) fn schema<'a>(sample: &Manifest, mut manifests: impl Iterator<Item = 
 }
 
 /// Returns a change of each field of the spec, and a removal of each optional field that the sample has.
-pub(crate) fn candidates(sample: &Manifest, schema: &Value, seed: u64) -> Vec<Candidate> {
-    let walk = Walk { seed };
+///
+/// Reports and replay files show the edits, so no edit repeats or varies a value for which `has_password` holds.
+pub(crate) fn candidates(
+    sample: &Manifest,
+    schema: &Value,
+    seed: u64,
+    has_password: &dyn Fn(&str) -> bool,
+) -> Vec<Candidate> {
+    let walk = Walk { seed, has_password };
     let root = to_json(&sample.object);
     let changes = walk.changes(&schema["properties"]["spec"], &root["spec"], &["spec".to_owned()]);
     let mut siblings = BTreeMap::<Vec<String>, u64>::new();
@@ -120,11 +127,12 @@ impl Change {
     }
 }
 
-struct Walk {
+struct Walk<'a> {
     seed: u64,
+    has_password: &'a dyn Fn(&str) -> bool,
 }
 
-impl Walk {
+impl Walk<'_> {
     /// Returns the changes at and below a path. `current` is null if the sample lacks the field.
     fn changes(&self, schema: &Value, current: &Value, path: &[String]) -> Vec<Change> {
         if path.len() > MAX_DEPTH {
@@ -142,7 +150,7 @@ impl Walk {
             "object" => {
                 let mut changes = self.members(schema, current, path);
                 if schema["additionalProperties"].is_object() {
-                    changes.push(own(self.with_entry(schema, effective, name)));
+                    changes.push(Change { edit: self.with_entry(schema, current, path), ..own(None) });
                 }
                 changes
             }
@@ -192,23 +200,32 @@ impl Walk {
         changes
     }
 
-    /// Returns a map with one more entry.
-    fn with_entry(&self, schema: &Value, current: &Value, name: &str) -> Option<Value> {
-        let mut map = current.as_object().cloned().unwrap_or_default();
+    /// Returns the path and the value that add an entry to a map. They do not repeat the entries of the sample.
+    fn with_entry(&self, schema: &Value, current: &Value, path: &[String]) -> Option<(Vec<String>, Option<Value>)> {
+        let name = path.last().map_or("", String::as_str);
+        let effective = if current.is_null() { &schema["default"] } else { current };
+        let mut map = effective.as_object().cloned().unwrap_or_default();
         let keys = if matches!(name, "limits" | "requests") { &["memory", "cpu"][..] } else { &[WORD] };
         let key = keys.iter().find(|key| !map.contains_key(**key))?;
-        map.insert((*key).to_owned(), self.smallest(&schema["additionalProperties"], key, 0)?);
-        is_at_most(map.len(), &schema["maxProperties"]).then_some(map.into())
+        let value = self.smallest(&schema["additionalProperties"], key, 0)?;
+        if !is_at_most(map.len() + 1, &schema["maxProperties"]) {
+            return None;
+        }
+        if current.as_object().is_some_and(|entries| !entries.is_empty()) {
+            return Some(([path, &[(*key).to_owned()]].concat(), Some(value)));
+        }
+        map.insert((*key).to_owned(), value);
+        Some((path.to_vec(), Some(map.into())))
     }
 
-    /// Returns a list with one more item, or else with one fewer.
+    /// Returns a list with one more item, or else with one fewer. The items with a password are left out.
     fn with_item(&self, schema: &Value, current: &Value, name: &str) -> Option<Value> {
-        let list = items(current);
+        let list = &Vec::from_iter(items(current).iter().filter(|item| !self.is_confidential(item)).cloned())[..];
         let item = match list.last() {
             Some(last) if !last.is_object() && !last.is_array() => self.scalar(&schema["items"], last, name),
             _ => self.item(&schema["items"], name),
         };
-        match item.filter(|item| !list.contains(item) && is_at_most(list.len() + 1, &schema["maxItems"])) {
+        match item.filter(|item| !items(current).contains(item) && is_at_most(list.len() + 1, &schema["maxItems"])) {
             Some(item) => Some([list, &[item]].concat().into()),
             None => {
                 list.split_last().filter(|(_, rest)| is_at_least(rest.len(), &schema["minItems"])).map(|it| it.1.into())
@@ -253,12 +270,22 @@ impl Walk {
             let others = members.iter().filter(|it| *it != current && !it.is_null());
             return others.min_by_key(|it| self.random(&format!("{name} {it}"))).cloned();
         }
-        match type_of(schema, current) {
+        let origin = if self.is_confidential(current) { &Value::Null } else { current };
+        let value = match type_of(schema, current) {
             "boolean" => Some((current != true).into()),
-            "integer" | "number" => number(schema, current, name),
-            "string" => string(schema, text(current), name).map(Value::String),
+            "integer" | "number" => number(schema, origin, name),
+            "string" => string(schema, text(origin), name).map(Value::String),
             _ => None,
-        }
+        };
+        value.filter(|value| value != current)
+    }
+
+    /// Returns whether any scalar in a value has a password.
+    fn is_confidential(&self, value: &Value) -> bool {
+        flatten(value, |_| false).values().any(|scalar| match scalar {
+            Value::String(text) => (self.has_password)(text),
+            other => (self.has_password)(&other.to_string()),
+        })
     }
 
     /// Hashes a text with the seed. The result is the same on every platform and in every release.
@@ -340,7 +367,7 @@ mod tests {
         let schema = format!("properties: {{spec: {{type: object, required: [r], properties: {{{properties}}}}}}}");
         let schema = to_json(&object::yaml::parse(schema.as_bytes()).unwrap());
         let sample = Manifest::of(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, spec: {spec}}}"));
-        let candidates = candidates(&sample, &schema, seed);
+        let candidates = candidates(&sample, &schema, seed, &|text| text.contains("73619284"));
         for edit in candidates.iter().flat_map(|it| &it.edit) {
             assert_ne!(edit.apply(&sample.object).unwrap(), sample.object, "{edit}");
         }
@@ -382,6 +409,27 @@ mod tests {
             let edits = generate(properties, spec, 0).into_iter();
             let edits: Vec<_> = edits.map(|it| it.edit.map_or("none".to_owned(), |edit| edit.to_string())).collect();
             assert_eq!(edits.join("; "), expected, "{properties}");
+        }
+    }
+
+    #[test]
+    fn no_edit_repeats_or_varies_a_password() {
+        for (properties, spec, expected) in [
+            ("r: {type: string}", "{r: pw73619284}", r#"with spec.r="explore""#),
+            ("r: {type: integer}", "{r: 73619284}", "with spec.r=2"),
+            (
+                "r: {type: object, additionalProperties: {type: string}}",
+                "{r: {a: pw73619284}}",
+                r#"with spec.r.a="explore"; with spec.r.explore="explore""#,
+            ),
+            (
+                "r: {type: array, items: {type: string}}",
+                "{r: [a1, pw73619284]}",
+                r#"with spec.r=["a1","a2"]; with spec.r.0="a2""#,
+            ),
+        ] {
+            let edits = generate(properties, spec, 0).into_iter().flat_map(|candidate| candidate.edit);
+            assert_eq!(Vec::from_iter(edits.map(|edit| edit.to_string())).join("; "), expected);
         }
     }
 

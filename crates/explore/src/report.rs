@@ -92,10 +92,11 @@ impl Finding {
     /// Removes some passwords from its texts and files. Also removes the values of the run's Secrets from its trace and
     /// its log, where other objects may have copied them.
     pub(crate) fn mask(&mut self, passwords: &Passwords) -> io::Result<()> {
+        let secrets = &self.run.secrets;
+        self.also_if.iter_mut().for_each(|clause| *clause = mask_paths(secrets, clause));
         let sentences = [&mut self.summary].into_iter().chain(&mut self.history).chain(&mut self.also_if);
         let texts = sentences.chain(&mut self.ignore).chain(self.symptoms.iter_mut().flat_map(Symptom::texts_mut));
         texts.for_each(|text| *text = passwords.mask(text));
-        let secrets = &self.run.secrets;
         for entry in fs::read_dir(self.trace())? {
             let path = entry?.path();
             if path.to_string_lossy().ends_with(".trace.jsonl") {

@@ -219,6 +219,7 @@ impl Runner<'_> {
                 is_injected,
                 unserved_webhooks,
                 secrets: std::mem::take(&mut state.journal.secrets),
+                credentials: std::mem::take(&mut state.journal.credentials),
                 symptoms,
                 tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,
                 unresolved,

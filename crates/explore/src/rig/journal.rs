@@ -46,7 +46,7 @@ pub(crate) struct Journal {
     pub locks: BTreeSet<Key>,
     /// The values of the Secrets, which other objects may copy.
     pub secrets: Redactor,
-    credentials: secrets::Credentials,
+    pub credentials: secrets::Credentials,
     pub monitor: Monitor,
     /// The steps, faults and failed writes.
     remarks: Vec<(Revision, Line)>,

@@ -34,6 +34,14 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
     if let Ok(secret) = object::json::parse(secret.to_string().as_bytes()) {
         secrets.note_secrets(&secret);
     }
+    for bytes in contents(secret).map(|(_, bytes)| bytes).filter(|bytes| (SHORTEST..MAX_VALUE).contains(&bytes.len())) {
+        // Go prints a byte slice as decimal numbers.
+        secrets.note_values(&Vec::from_iter(bytes.iter().map(u8::to_string)).join(" ").as_str().into());
+        // A field of a JSON document can have several lines, or be in base64.
+        if let Ok(document) = object::json::parse(&bytes) {
+            secrets.note_values(&document);
+        }
+    }
     let values = entries(secret).map(|(_, value)| value);
     for value in values.filter(|value| value.len() < MAX_VALUE && !value.starts_with("-----BEGIN ")) {
         let named = BTreeSet::from_iter(named_passwords(&value));
@@ -47,8 +55,8 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
 }
 
 /// The whole values of Secrets that the name of an object must not reveal, in the lowercase that a name requires.
-#[derive(Default)]
-pub(super) struct Credentials {
+#[derive(Debug, Default)]
+pub(crate) struct Credentials {
     /// The values under keys such as `password`.
     by_key: BTreeSet<String>,
     /// The values that look like passwords.
@@ -81,12 +89,24 @@ impl Credentials {
         found.retain(|value| !declared.contains(value) || self.by_key.contains(value) && is_unlike_name(value));
         Passwords(found)
     }
+
+    /// Returns whether a text contains a password, including one that `secrets` has found within a longer value.
+    pub fn occur_in(&self, secrets: &Redactor, text: &str) -> bool {
+        let has_password = |form: &str| !self.found_in(secrets, form, "").0.is_empty();
+        has_password(text)
+            || has_password(&text.to_lowercase())
+            || named_passwords(text).any(|password| !secrets.found_in(&password.into()).is_empty())
+    }
 }
 
 /// Returns the keys of a Secret whose values are text, with those values.
 fn entries(secret: &Value) -> impl Iterator<Item = (&String, String)> {
+    contents(secret).filter_map(|(key, bytes)| Some((key, String::from_utf8(bytes).ok()?)))
+}
+
+fn contents(secret: &Value) -> impl Iterator<Item = (&String, Vec<u8>)> {
     let data = secret["data"].as_object().into_iter().flatten();
-    data.filter_map(|(key, value)| Some((key, String::from_utf8(STANDARD.decode(text(value)).ok()?).ok()?)))
+    data.filter_map(|(key, value)| Some((key, STANDARD.decode(text(value)).ok()?)))
 }
 
 /// Returns the parts of a text that are passwords by their position, whatever they look like.
@@ -129,6 +149,38 @@ mod tests {
             let mut credentials = Credentials::default();
             credentials.note(&secret);
             assert_eq!(["", name].map(|declared| credentials.found_in(&secrets, name, declared).mask(name)), expected);
+        }
+    }
+
+    #[test]
+    fn a_text_has_a_password_by_its_key_appearance_or_position() {
+        for (key, value, expected) in [
+            ("password", "Swordfish", true),
+            ("a", "Zq8kLm3vXw91", true),
+            ("url", "pg://app:correct-horse@db:5432", true),
+            ("version", "15.4.1", false),
+            ("database", "orders", false),
+        ] {
+            let secret = serde_json::json!({"kind": "Secret", "data": {key: STANDARD.encode(value)}});
+            let mut secrets = Redactor::default();
+            note(&mut secrets, &secret);
+            let mut credentials = Credentials::default();
+            credentials.note(&secret);
+            assert_eq!(credentials.occur_in(&secrets, value), expected, "{value}");
+            assert!(!credentials.occur_in(&secrets, "pg://app:Other0ne@db"));
+        }
+    }
+
+    #[test]
+    fn a_value_is_masked_as_a_log_prints_it() {
+        for (value, line, expected) in [
+            (r#"{"key":"-----BEGIN KEY-----\nMIIEvQIBADAN\n-----END KEY-----\n"}"#, "MIIEvQIBADAN", "***"),
+            (r#"{"auths":{"a.io":{"auth":"Ym90OkRrN3BRMnhW"}}}"#, "as bot:Dk7pQ2xV", "as ***"),
+            ("Zq8kLm", "map[password:[90 113 56 107 76 109]]", "map[password:[***]]"),
+        ] {
+            let mut secrets = Redactor::default();
+            note(&mut secrets, &serde_json::json!({"kind": "Secret", "data": {"a": STANDARD.encode(value)}}));
+            assert_eq!(secrets.redact(line), expected);
         }
     }
 
