@@ -1,10 +1,10 @@
 //! Traces the values of Secrets to the objects from which they were copied.
 
+use super::encoding::printable;
 use super::loss::is_secret_value;
 use super::{Id, differing, flatten, keys};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use data_encoding::HEXLOWER;
 use memchr::memmem;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -59,7 +59,7 @@ impl Exact {
         str::from_utf8(self.0.get(path)?).ok()
     }
 
-    /// Returns any value as a text. A binary one is in hexadecimal.
+    /// Returns any value as a decoded text. A binary one is in hexadecimal.
     pub(crate) fn printable(&self, path: &str) -> Option<Cow<'_, str>> {
         self.bytes(path).map(printable)
     }
@@ -142,11 +142,6 @@ impl fmt::Debug for Exact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("<masked>")
     }
-}
-
-/// Returns a text as it is, and a binary value in hexadecimal.
-pub(super) fn printable(bytes: &[u8]) -> Cow<'_, str> {
-    str::from_utf8(bytes).map_or_else(|_| HEXLOWER.encode(bytes).into(), Cow::from)
 }
 
 /// Returns whether a text contains a value, as it is or in base64, unless the value is too short to decide that.

@@ -4,6 +4,7 @@ mod baseline;
 mod claims;
 mod copies;
 mod data;
+mod encoding;
 mod exact;
 mod generated;
 mod id;

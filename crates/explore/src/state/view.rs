@@ -1,6 +1,7 @@
 //! The form of a checkpoint in which different runs can be compared.
 
-use super::exact::{printable, quotes};
+use super::encoding::printable;
+use super::exact::quotes;
 use super::loss::is_secret_value;
 use super::names::Names;
 use super::{Checkpoint, Fields, Id, Object};
@@ -83,11 +84,11 @@ impl View {
         if is_secret_value(id, path) { self.objects.get(id)?.exact.text(path) } else { text }
     }
 
-    /// Returns any value as a text, which is unmasked if it is that of a Secret. A binary value is in hexadecimal.
+    /// Returns any value as a decoded text, which is unmasked if it is that of a Secret. A binary value is in hexadecimal.
     pub fn text(&self, id: &Id, path: &str) -> Option<Cow<'_, str>> {
         match self.get(id, path)? {
             Value::String(_) if is_secret_value(id, path) => self.exact_text(id, path),
-            Value::String(text) => Some(text.into()),
+            Value::String(text) => Some(printable(text.as_bytes())),
             other => Some(other.to_string().into()),
         }
     }
@@ -99,7 +100,7 @@ impl View {
         exact.or_else(|| self.plaintext(id, path).map(str::as_bytes))
     }
 
-    /// Returns the [`View::exact`] value as a text. A binary value is in hexadecimal.
+    /// Returns the [`View::exact`] value as a decoded text. A binary value is in hexadecimal.
     pub fn exact_text(&self, id: &Id, path: &str) -> Option<Cow<'_, str>> {
         self.exact(id, path).map(printable)
     }
