@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """A third operator, which polls. A Database gets a Service, a password, a Deployment with a claim, and values that are derived from those.
 
-It is correct unless its arguments name some of the planted bugs. `labels` and `salted` select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `encodes`, `labels` and `salted` select other correct behavior.
 """
 
 import base64
+import gzip
 import hashlib
 import json
 import secrets
@@ -68,6 +69,13 @@ def render_config(old: Json, database: Json, service: Json, password: str) -> Js
     return {"data": data}
 
 
+def render_encoded(old: Json, replicas: int, password: str) -> Json:
+    login = base64.b64encode(f"user{replicas}:{password}".encode())
+    values = {"auth": b'{"auth": "' + login + b'"}', "config": gzip.compress(f"password: {password}\nreplicas: {replicas}\n".encode(), mtime=0)}
+    data = {key: base64.b64encode(value).decode() for key, value in values.items()}
+    return {"data": data | {key: value for key, value in old.get("data", {}).items() if f"stale-encoded-{key}" in BUGS}}
+
+
 def reconcile(database: Json) -> None:
     name, uid, replicas = database["metadata"]["name"], database["metadata"]["uid"], database["spec"]["replicas"]
     first_seen.setdefault(uid, time.monotonic())
@@ -83,6 +91,8 @@ def reconcile(database: Json) -> None:
         started.add(uid)
     secret = ensure(SECRETS, metadata, lambda old: render_secret({} if is_starting else old, replicas, candidate))
     password = base64.b64decode(secret["data"]["settings"]).decode().splitlines()[0].removeprefix("password=")
+    if "encodes" in BUGS:
+        ensure(SECRETS, metadata | {"name": f"{name}-encoded"}, lambda old: render_encoded(old, replicas, password))
     hashed = candidate if "hashes-candidate" in BUGS else password
     ensure(CONFIG_MAPS, {"name": name} if "no-owner" in BUGS else metadata, lambda old: render_config(old, database, service, hashed))
     claim = f"{name}-{replicas}" if "moves-claim" in BUGS else name

@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -57,7 +57,7 @@ def reconcile(database: Json) -> None:
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": None}})
     old = find(f"{CONFIG_MAPS}/{name}").get("data", {})
     data = {key: str(value) for key, value in database.get("spec", {}).items() if key != "tier" or "copies-tier" in BUGS}
-    if "ignores-spec" in BUGS:
+    if "ignores-spec" in BUGS or "stores-env" in BUGS:
         data = {}
     data["id"] = PROCESS_ID if "new-id" in BUGS else old.get("id", os.urandom(8).hex())
     if "large" in BUGS:
@@ -69,6 +69,8 @@ def reconcile(database: Json) -> None:
         data |= {"index": "tokens", FIXED_TOKEN: "admin"}
     if "sets-peer-once" in BUGS and ("peer" in old or (not old and data["replicas"] != "1")):
         data["peer"] = f"postgres://app:{PROCESS_ID}@peer"
+    if "keeps-replicas" in BUGS:
+        data["first"] = old.get("first", data["replicas"])
     if "keeps-settings" in BUGS:
         data = old | data
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
@@ -119,6 +121,14 @@ def reconcile(database: Json) -> None:
             send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-0", "ownerReferences": [owner]}}, tolerated=409)
         status = {"conditions": [{"type": "Synced", "status": str(is_valid)}]}
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": status}, tolerated=409)
+    if "reports-peers" in BUGS:
+        conditions = [{"type": "Ready", "status": "True"}, {"type": "PeersReady", "status": str(data["replicas"] == "2")}]
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"conditions": conditions}}, tolerated=409)
+    if "reports-failover" in BUGS:
+        report = {"ready": True, "failoverEnabled": data["replicas"] == "2"}
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": report}, tolerated=409)
+    if "stores-env" in BUGS:
+        send("POST", SECRETS, {"metadata": {"name": name}, "stringData": database.get("spec", {}).get("env", {})}, tolerated=409)
     if "needs-crd" in BUGS:
         print('no matches for kind "Backup" in version "example.org/v1"')
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": "optional" in BUGS}})

@@ -313,6 +313,16 @@ def test_a_generated_edit_finds_a_setting_that_cannot_be_removed(work: Path) -> 
     explore(work, 0, "--replay", finding["replay"], "--operator=./settings.py once")
 
 
+def test_a_generated_edit_reveals_no_password_of_its_sample(work: Path) -> None:
+    schema = "env: {type: object, additionalProperties: {type: string}}"
+    (work / "crd").write_text((HERE / "crd.yaml").read_text().replace("replicas: {type: integer}", schema))
+    (work / "db").write_text("{apiVersion: example.com/v1, kind: Database, metadata: {name: db}, spec: {env: {TOKEN: Zq8kLm3vXw91}}}")
+    output = explore(work, 1, f"--setup={work}/crd", "--operator=./settings.py stores-env", "--edits=3", f"{work}/db", "-ojson").stdout
+    expect(output, "with spec.env.explore=", "with spec.env.TOKEN=")
+    for text in [output, *(path.read_text() for path in work.glob("[0-9]*.*"))]:
+        assert "Zq8kLm3vXw9" not in text, text
+
+
 def with_switches(work: Path, *names: str) -> str:
     """Returns the flag for a CRD that also has some boolean fields, and requires the replicas."""
     fields = "".join(f"{name}: {{type: boolean}}, " for name in names)
@@ -432,6 +442,12 @@ def test_a_value_that_the_operator_reports_as_unusable_is_no_finding(work: Path)
     scenario = {"operator": "./settings.py one-replica", "steps": ["small.yaml", "large.yaml"]}
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
     expect(explore(work, 2, f"--replay={work}/replay").stderr, "a new cluster fails with its manifests")
+
+
+def test_the_status_of_a_ready_resource_excuses_no_difference(work: Path) -> None:
+    expect(check_history(work, 1, "reports-peers leaks", "large.yaml", "small.yaml"), "ConfigMap default/db-peers is left behind")
+    expect(check_history(work, 1, "reports-failover keeps-replicas", "small.yaml", "large.yaml"), 'data.first: "1" instead of "2"')
+    check_history(work, 0, "reports-peers", "large.yaml", "small.yaml")
 
 
 def test_an_early_unusable_value_excuses_unfinished_work_until_it_is_reverted(work: Path) -> None:
@@ -631,6 +647,13 @@ def test_an_edit_that_may_lose_data_is_no_result_unless_it_is_accepted(work: Pat
     expect(derive(work, 2, "moves-claim", None, steps=steps), "PersistentVolumeClaim default/db-2 takes the place of db-1")
     derive(work, 0, "rotates", None, "--accept=destructive", steps=steps)
     derive(work, 0, "", None, steps=steps)
+
+
+def test_a_setting_that_is_encoded_with_a_password_is_compared(work: Path) -> None:
+    steps = "small.yaml large.yaml"
+    for key in ["auth", "config"]:
+        expect(derive(work, 1, f"encodes stale-encoded-{key}", None, steps=steps), f"Secret default/db-encoded has data.{key}")
+    derive(work, 0, "encodes", None, steps=steps)
 
 
 def test_an_id_in_a_status_must_survive_a_restart(work: Path) -> None:
