@@ -297,7 +297,12 @@ impl<'a> Run<'a> {
         }
         let explanation = unserved::explain(&catalogue, object, self.options.ignore_missing_schemas, self.target);
         let hint = (explanation.severity == Severity::Unchecked).then(|| self.schemas.misspelt_kind(object)).flatten();
-        Verdict { diagnostics: [explanation].into_iter().chain(hint).collect(), ..Verdict::default() }
+        let is_assumed = explanation.severity == Severity::Unchecked && self.is_review;
+        let of_metadata = is_assumed.then(|| unserved::metadata_faults(object)).into_iter().flatten();
+        Verdict {
+            diagnostics: [explanation].into_iter().chain(hint).chain(of_metadata).collect(),
+            ..Verdict::default()
+        }
     }
 
     /// Sends an update if there is a usable previous version, and otherwise a create.

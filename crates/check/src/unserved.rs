@@ -1,13 +1,15 @@
 //! Explains why no resource serves an object.
 
+use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::pipeline::Target;
+use crate::repository::fields::entries;
 use apiserver::catalogue::{Catalogue, Resource};
 use kinds::internal::other_versions;
-use object::Value;
 use object::internal::spelling::distance;
 use object::internal::version::selected;
+use object::{Value, names};
 
 /// How the message about an unserved type starts.
 pub(crate) const NO_MATCHES: &str = "no matches for kind";
@@ -78,6 +80,20 @@ pub(crate) fn explain(
         }
         _ => report(Severity::Unchecked, "", "not checked"),
     }
+}
+
+/// Returns a warning for each name and label that no CRD allows. An aggregated API may have other rules.
+pub(crate) fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
+    let name = Some(object.name()).filter(|name| !name.is_empty());
+    let mut faults = Vec::from_iter(name.map(|name| ("metadata.name".to_owned(), names::dns1123_subdomain(name))));
+    for (key, value) in entries(object, &["metadata", "labels"]) {
+        let causes = [names::qualified_name(key), value.as_str().map(names::label_value).unwrap_or_default()];
+        faults.push((field::child("metadata.labels", key), causes.concat()));
+    }
+    let warn = |(field, causes): (String, Vec<String>)| {
+        Some(Diagnostic::new(Severity::Warning, &field, format!("{field}: no CRD allows this: {}", causes.first()?)))
+    };
+    faults.into_iter().filter_map(warn).collect()
 }
 
 /// Returns whether an object is a custom resource whose kind no CRD defines, in any version.

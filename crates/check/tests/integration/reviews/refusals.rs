@@ -195,3 +195,17 @@ fn flux_accepts_more_than_kustomize_only_in_the_top_kustomization() {
     }
     expect(&review(&files, &[(top, "resource: [base]")]), "data loss", true);
 }
+
+#[test]
+fn the_metadata_of_a_custom_resource_is_checked_without_its_crd() {
+    for (metadata, expected) in [
+        ("name: '*.example.com'", &["warning"][..]),
+        ("name: a, labels: {team: Web Shop}", &["warning"]),
+        ("name: '${NAME}', labels: {team: '${TEAM}'}", &[]),
+        ("name: example.com, labels: {team: shop}", &[]),
+    ] {
+        let object = format!("{{apiVersion: example.com/v1, kind: Widget, metadata: {{{metadata}}}}}");
+        let report = review(&[("a.yaml", CONFIG_MAP)], &[("b.yaml", &object)]);
+        assert_eq!(severities(&report, "no CRD allows"), expected, "{report}");
+    }
+}
