@@ -31,6 +31,11 @@ impl Entry<'_> {
         self.deployer.is_release() || self.helm_output().is_some()
     }
 
+    /// Returns whether its deployer prunes only after it has applied all other objects. Argo CD prunes first.
+    pub fn is_pruned_last(&self) -> bool {
+        self.deployer.tool == Tool::Flux || self.is_applied_by_helm()
+    }
+
     /// Returns whether Helm records it in the manifest of its release.
     pub fn is_in_manifest(&self) -> bool {
         self.is_applied_by_helm() && !self.manifest.is_chart_crd && !is_helm_hook(&self.manifest.value)

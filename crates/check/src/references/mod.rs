@@ -3,6 +3,7 @@
 //! The server accepts such an object, and the rollout fails. A target that is absent altogether may come from an
 //! operator, so it is reported only if the change breaks or adds the reference, or if another object has nearly its name.
 
+mod allocations;
 mod change;
 mod fields;
 
@@ -23,7 +24,6 @@ use fields::{Reference, containers_of, references, undeclared_probe_ports};
 use object::internal::spelling::{distance, nearest};
 use object::{Map, Value};
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::net::IpAddr;
 
 const CLAIM: &str = "PersistentVolumeClaim";
 
@@ -36,6 +36,7 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
     for (position, entry) in revision.entries.iter().enumerate().filter(|(_, entry)| !entry.deployer.is_unreached()) {
         sites.entry(&entry.deployer.site).or_default().push((position, *entry));
     }
+    let deleted = change.as_ref().map_or(&[][..], |change| change.deleted);
     let history = change.map(|change| History::new(change, revision, settings));
     let mut found = Vec::new();
     let mut by_site = Objects::by_site(revision, |deployer| &deployer.site);
@@ -81,7 +82,9 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                 }
             }
         }
-        found.extend(allocation_conflicts(&members).into_iter().filter(|_| site.is_cluster));
+        found.extend(allocations::conflicts(&members).into_iter().filter(|_| site.is_cluster));
+        let deleted = deleted.iter().filter(|(own, _)| *own == site);
+        found.extend(deleted.flat_map(|(_, old)| allocations::held_by(old, &members)));
     }
     found
 }
@@ -367,36 +370,4 @@ fn parts(target: &Manifest) -> Option<Vec<String>> {
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     let is_known = !parts.iter().any(|part| has_placeholder(part)) && !target.may_lack_value("");
     is_known.then_some(parts)
-}
-
-/// Returns the node ports and the address that a Service requests, each after its field.
-fn allocations(service: &Value) -> impl Iterator<Item = (String, String)> {
-    let ports = list(service, &["spec", "ports"]).iter().enumerate().filter_map(|(index, port)| {
-        let number = port.get("nodePort").and_then(Value::as_int).filter(|number| *number != 0)?;
-        Some((format!("spec.ports[{index}].nodePort"), format!("the port {number}")))
-    });
-    let address = service.str_at(&["spec", "clusterIP"]).and_then(|text| text.parse::<IpAddr>().ok());
-    ports.chain(address.map(|address| ("spec.clusterIP".to_owned(), format!("the address {address}"))))
-}
-
-/// Returns a diagnostic for each node port and address that an earlier Service of the cluster has. The server would reject it.
-fn allocation_conflicts(members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {
-    let mut owners: HashMap<String, Entry> = HashMap::new();
-    let mut found = Vec::new();
-    for (position, entry) in
-        members.iter().filter(|(_, it)| it.manifest.kind() == "Service" && it.deployer.doubt.is_none())
-    {
-        for (field, allocated) in allocations(&entry.manifest.value) {
-            let owner = owners.entry(allocated.clone()).or_insert(*entry);
-            if name(owner.manifest) != name(entry.manifest) {
-                // Two roots may be meant for two clusters of one name.
-                let is_proven = owner.deployer.top().name == entry.deployer.top().name;
-                let severity = if is_proven { Severity::Error } else { Severity::Warning };
-                let message =
-                    format!("{field}: {allocated} is already allocated to {}", owner.manifest.qualified_name());
-                found.push((*position, Diagnostic::new(severity, &field, message).caused_by(Cause::Reference)));
-            }
-        }
-    }
-    found
 }

@@ -4,11 +4,11 @@ use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::inventory::pairing::Pairing;
 use crate::inventory::servers::{Server, defined_type};
-use crate::inventory::{Deployer, Entry, Method, Request, Update};
+use crate::inventory::{Deployer, Entry, Method, Request, Tool, Update};
 use crate::repository::applies_releases;
 use crate::repository::fields::text;
 use object::Value;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 /// How a server of the check differs from the plain one.
@@ -16,6 +16,8 @@ use std::sync::Arc;
 pub(super) struct Variation<'a> {
     /// The objects that replace those at some positions of the context.
     pub context: HashMap<usize, &'a Value>,
+    /// The objects that the cluster still has, although the change removes them.
+    pub remaining: Vec<&'a Value>,
     /// The method that replaces that of each request.
     pub method: Option<Method>,
 }
@@ -27,20 +29,27 @@ pub(super) struct Alternative<'a> {
     condition: String,
     /// Whether the condition is known to hold.
     is_certain: bool,
+    /// Whether only its rejections of otherwise accepted objects count.
+    adds_only_rejections: bool,
 }
 
 impl<'a> Alternative<'a> {
     /// Returns the alternative for a narrower selection of clusters.
     pub fn narrower(server: Server<'a>) -> Self {
         let condition = format!("this applies to {}", server.cluster);
-        Alternative { server, variation: Variation::default(), condition, is_certain: true }
+        Alternative {
+            server,
+            variation: Variation::default(),
+            condition,
+            is_certain: true,
+            adds_only_rejections: false,
+        }
     }
 
     /// Adds the diagnostics of one member that it lacks so far.
     pub fn merge(&self, known: &mut Vec<Diagnostic>, mut diagnostics: Vec<Diagnostic>) {
         diagnostics.retain(|diagnostic| !known.contains(diagnostic));
-        if self.variation.method.is_some() {
-            // Another method words the same faults differently.
+        if self.adds_only_rejections {
             let is_rejected = known.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
             let is_new = |it: &Diagnostic| self.is_certain || !it.cause.is_unknown_field();
             diagnostics.retain(|it| !is_rejected && it.severity == Severity::Error && is_new(it));
@@ -62,12 +71,15 @@ pub(super) struct Reviewed<'a> {
     pub previous: Vec<Option<&'a Value>>,
     pub old_deployers: &'a [Arc<Deployer>],
     pub pairing: &'a Pairing<'a>,
+    /// The previous entries that affect other objects, and that the change removes.
+    pub removed_rules: Vec<&'a Entry<'a>>,
 }
 
 impl<'a> Reviewed<'a> {
     /// Returns the alternatives for the members of a server that the change adds or edits.
     pub fn alternatives(&self, server: &Server<'a>) -> Vec<Alternative<'a>> {
         let mut alternatives = Vec::from_iter(self.with_previous_crds(server));
+        alternatives.extend(self.with_previous_rules(server));
         alternatives.extend(self.with_server_side_helm(server));
         alternatives.retain(|alternative| !alternative.server.members.is_empty());
         alternatives
@@ -93,44 +105,89 @@ impl<'a> Reviewed<'a> {
         };
         (!kinds.is_empty()).then(|| Alternative {
             server: self.changed_part(server, is_of_kind),
-            variation: Variation { context, method: None },
+            variation: Variation { context, ..Variation::default() },
             condition: "this applies to the previous CRD, which its deployer does not update".to_owned(),
             is_certain: false,
+            adds_only_rejections: false,
         })
     }
 
-    /// Returns the servers for the releases that set no method, and that Flux may send with server-side apply.
+    /// Returns a server for each deployer that sends objects before its own edit or removal of a rule takes effect.
+    fn with_previous_rules(&self, server: &Server<'a>) -> Vec<Alternative<'a>> {
+        // Flux applies CRDs and namespaces first. It then tries all other objects in a dry run before it applies any.
+        let is_rule = |object: &Value| defined_type(object).is_none() && type_of(object).2 != "Namespace";
+        let mut variations: BTreeMap<&str, Variation> = BTreeMap::new();
+        for &position in &server.context {
+            let (deployer, new) = (self.entries[position].deployer, self.value(position));
+            if let Some(old) =
+                self.previous[position].filter(|old| deployer.tool == Tool::Flux && is_rule(new) && *old != new)
+            {
+                variations.entry(&deployer.name).or_default().context.insert(position, old);
+            }
+        }
+        for old in self.removed_rules.iter().filter(|old| old.is_pruned_last() && is_rule(&old.manifest.value)) {
+            if server.members.iter().any(|it| self.entries[*it].deployer.site == *self.pairing.site(old.deployer)) {
+                variations.entry(&old.deployer.name).or_default().remaining.push(&old.manifest.value);
+            }
+        }
+        let alternative = |(name, variation): (&str, Variation<'a>)| Alternative {
+            server: self.changed_part(server, |position| {
+                self.entries[position].deployer.name == name && !variation.context.contains_key(&position)
+            }),
+            variation,
+            condition: "the previous rule still applies to this request, so edit or delete it in an earlier change"
+                .to_owned(),
+            is_certain: false,
+            adds_only_rejections: true,
+        };
+        variations.into_iter().map(alternative).collect()
+    }
+
+    /// Returns the servers for the releases that set no method, and that Flux or Helm may send with server-side apply.
     fn with_server_side_helm(&self, server: &Server<'a>) -> Vec<Alternative<'a>> {
         let is_open = |position: usize| {
             let Entry { manifest, deployer, .. } = self.entries[position];
             let settings = &deployer.object;
-            type_of(settings).2 == "HelmRelease"
-                && self.requests[position].method == Method::Create
+            self.requests[position].method == Method::Create
                 && self.requests[position].update != Update::Skip
                 && !deployer.runs_as_hook(&manifest.value)
                 && settings.at(&["spec", "install", "serverSideApply"]).is_none()
                 && text(settings, &["spec", "upgrade", "serverSideApply"]) != "disabled"
         };
         let applies = applies_releases(server.members.iter().map(|position| self.entries[*position].manifest));
-        if applies == Some(false) {
-            return Vec::new();
-        }
+        let is_of_flux = |position: usize| {
+            applies != Some(false) && type_of(&self.entries[position].deployer.object).2 == "HelmRelease"
+        };
+        let is_of_user = |position: usize| {
+            self.entries[position].deployer.tool == Tool::User && self.entries[position].is_applied_by_helm()
+        };
         // An upgrade keeps the method of the installation, which may have been by an earlier Flux.
         let is_proven = |position: usize| {
             let release = self.entries[position].deployer;
             let is_same = |old: &'a Arc<Deployer>| old.name == release.name && *self.pairing.site(old) == release.site;
             applies.is_some() && !self.old_deployers.iter().any(is_same)
         };
-        let alternative = |is_certain: bool| Alternative {
-            server: self.changed_part(server, |position| is_open(position) && is_proven(position) == is_certain),
+        let alternative = |is_selected: &dyn Fn(usize) -> bool, is_certain: bool, condition: &str| Alternative {
+            server: self.changed_part(server, |position| is_selected(position) && is_open(position)),
             variation: Variation { method: Some(Method::ServerSide), ..Variation::default() },
-            condition: match is_certain {
-                true => "this cluster's Flux installs releases with server-side apply".to_owned(),
-                false => "this applies if Flux 2.8 or later has installed the release".to_owned(),
-            },
+            condition: condition.to_owned(),
             is_certain,
+            // Another method words the same faults differently.
+            adds_only_rejections: true,
         };
-        [true, false].map(alternative).into()
+        vec![
+            alternative(
+                &|it| is_of_flux(it) && is_proven(it),
+                true,
+                "this cluster's Flux installs releases with server-side apply",
+            ),
+            alternative(
+                &|it| is_of_flux(it) && !is_proven(it),
+                false,
+                "this applies if Flux 2.8 or later has installed the release",
+            ),
+            alternative(&is_of_user, false, "this applies if Helm 4 has installed the release, with server-side apply"),
+        ]
     }
 
     /// Returns a server with only the selected members that are new or edited.

@@ -328,7 +328,11 @@ impl<'a> Check<'a> {
         let mut alternatives = Vec::from_iter(planner.plan_narrower().into_iter().map(Alternative::narrower));
         if let Some(Subject { deployers: old_deployers, .. }) = self.previous.filter(|_| settings.reviews) {
             let previous = pairs.iter().map(|pair| pair.map(|before| &old[before].manifest.value)).collect();
-            let reviewed = Reviewed { entries, requests: &requests, previous, old_deployers, pairing };
+            let paired: HashSet<&usize> = pairs.iter().flatten().collect();
+            let removed =
+                old.iter().enumerate().filter(|(position, _)| !paired.contains(position)).map(|(_, entry)| entry);
+            let removed_rules = removed.filter(|entry| affects_others(&entry.manifest.value)).collect();
+            let reviewed = Reviewed { entries, requests: &requests, previous, old_deployers, pairing, removed_rules };
             alternatives.extend(servers.iter().flat_map(|server| reviewed.alternatives(server)));
         }
         let repeats = take_repeats(&mut servers, entries, &requests, &previous);
@@ -338,8 +342,10 @@ impl<'a> Check<'a> {
             let context = server.context.iter().map(|it| variation.context.get(it).copied().unwrap_or(value(it)));
             let stored = server.context.iter().filter(|it| server.members.binary_search(it).is_err());
             let old = stored.chain(&server.members).filter_map(|position| previous[*position]);
+            // The server stores objects in order, so a conflict with a remaining one is the fault of the member.
+            let remaining = variation.remaining.iter().map(|object| (*object, Request::default()));
             let job = Job {
-                objects: server.members.iter().map(|position| (value(position), request(*position))).collect(),
+                objects: remaining.chain(server.members.iter().map(|it| (value(it), request(*it)))).collect(),
                 context: context.chain(supplied.iter().copied()).collect(),
                 old: removed_crds.iter().copied().chain(old).collect(),
                 templates: &self.sources.templates,
@@ -352,7 +358,7 @@ impl<'a> Check<'a> {
             if settings.reviews || settings.semantics >= Semantics::V0_5 {
                 templates::admit(&job, &mut diagnostics, runner)?;
             }
-            Ok(diagnostics)
+            Ok(Vec::from_iter(diagnostics.into_iter().skip(variation.remaining.len())))
         };
         let mut responses = Responses { entries: vec![Default::default(); entries.len()], sources: Vec::new() };
         let replies = parallel::map(&servers, |server| submit(server, &Variation::default()));

@@ -54,3 +54,57 @@ fn the_job_of_a_release_may_have_expired() {
         assert_eq!(severities(&report, "immutable"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn helm_4_upgrades_a_root_chart_with_server_side_apply() {
+    let deployment = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {a: b}}
+  template: {metadata: {labels: {a: b}}, spec: {containers: [{name: web, image: web}]}}
+";
+    for (field, expected) in [("strategy: {type: Recreate}", &["warning"][..]), ("replicas: 2", &[])] {
+        let report = review(&[CHART, (TEMPLATE, deployment)], &[(TEMPLATE, &format!("{deployment}  {field}"))]);
+        assert_eq!(severities(&report, "if Helm 4 has installed"), expected, "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_sends_objects_before_it_edits_or_deletes_a_rule() {
+    let limit = |size: &str| {
+        let spec = format!("{{limits: [{{type: PersistentVolumeClaim, max: {{storage: {size}}}}}]}}");
+        format!("{{apiVersion: v1, kind: LimitRange, metadata: {{name: a}}, spec: {spec}}}")
+    };
+    for (deployer, old, new, is_rejected) in [
+        (FLUX, limit("1Mi"), limit("9Gi"), true),
+        (FLUX, limit("1Mi"), CONFIG_MAP.to_owned(), true),
+        (FLUX, limit("2Gi"), limit("9Gi"), false),
+        (APPLICATION, limit("1Mi"), limit("9Gi"), false),
+    ] {
+        let report = review(
+            &[("deployer.yaml", deployer), ("apps/a.yaml", &old)],
+            &[("apps/a.yaml", &new), ("apps/b.yaml", CLAIM)],
+        );
+        expect(&report, "the previous rule still applies", is_rejected);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_renamed_object_meets_its_predecessor_unless_that_is_pruned_first() {
+    let service = "{apiVersion: v1, kind: Service, metadata: {name: old}, spec: {type: NodePort, ports: [{port: 80, nodePort: 30080}]}}";
+    let class =
+        "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: old}, value: 1, globalDefault: true}";
+    for (deployer, is_rejected) in [(FLUX, true), (APPLICATION, false)] {
+        for object in [service, class] {
+            let report = review(
+                &[("deployer.yaml", deployer), ("apps/a.yaml", object)],
+                &[("apps/a.yaml", &object.replace("old", "new"))],
+            );
+            expect(&report, "in an earlier change", is_rejected);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The node ports and the addresses that only one Service of a cluster can have.
+
+use super::name;
+use crate::finding::{Cause, Diagnostic, Severity};
+use crate::inventory::Entry;
+use crate::repository::fields::list;
+use object::Value;
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+/// Returns the node ports and the address that a Service requests, each after its field.
+fn allocations(service: &Value) -> impl Iterator<Item = (String, String)> {
+    let ports = list(service, &["spec", "ports"]).iter().enumerate().filter_map(|(index, port)| {
+        let number = port.get("nodePort").and_then(Value::as_int).filter(|number| *number != 0)?;
+        Some((format!("spec.ports[{index}].nodePort"), format!("the port {number}")))
+    });
+    let address = service.str_at(&["spec", "clusterIP"]).and_then(|text| text.parse::<IpAddr>().ok());
+    ports.chain(address.map(|address| ("spec.clusterIP".to_owned(), format!("the address {address}"))))
+}
+
+/// Returns a diagnostic for each node port and address that an earlier Service of the cluster has. The server would reject it.
+pub(super) fn conflicts(members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {
+    let mut owners: HashMap<String, Entry> = HashMap::new();
+    let mut found = Vec::new();
+    for (position, entry) in
+        members.iter().filter(|(_, it)| it.manifest.kind() == "Service" && it.deployer.doubt.is_none())
+    {
+        for (field, allocated) in allocations(&entry.manifest.value) {
+            let owner = owners.entry(allocated.clone()).or_insert(*entry);
+            if name(owner.manifest) != name(entry.manifest) {
+                // Two roots may be meant for two clusters of one name.
+                let is_proven = owner.deployer.top().name == entry.deployer.top().name;
+                let severity = if is_proven { Severity::Error } else { Severity::Warning };
+                let message =
+                    format!("{field}: {allocated} is already allocated to {}", owner.manifest.qualified_name());
+                found.push((*position, Diagnostic::new(severity, &field, message).caused_by(Cause::Reference)));
+            }
+        }
+    }
+    found
+}
+
+/// Returns a warning for each allocation that a Service takes from a `deleted` one, which their deployer prunes too late.
+pub(super) fn held_by(deleted: &Entry, members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {
+    if deleted.manifest.kind() != "Service" || !deleted.is_pruned_last() {
+        return Vec::new();
+    }
+    let held = Vec::from_iter(allocations(&deleted.manifest.value).map(|(_, allocated)| allocated));
+    let is_sibling = |entry: &Entry| entry.manifest.kind() == "Service" && entry.deployer.name == deleted.deployer.name;
+    let mut found = Vec::new();
+    for (position, entry) in members.iter().filter(|(_, entry)| is_sibling(entry)) {
+        for (field, allocated) in allocations(&entry.manifest.value).filter(|(_, allocated)| held.contains(allocated)) {
+            let owner = deleted.manifest.qualified_name();
+            let message =
+                format!("{field}: {allocated} is still allocated to {owner}; delete that in an earlier change");
+            found.push((*position, Diagnostic::new(Severity::Warning, &field, message).caused_by(Cause::Update)));
+        }
+    }
+    found
+}
