@@ -12,6 +12,9 @@ use tenancy::resources::render::{Names, raw_items};
 /// These stand for any tenant and any of its namespaces.
 const NAMES: Names<'static> = Names { tenant: "tenant", namespace: "tenant-namespace" };
 
+/// The objects of Tenants are apart from raw items, because it is unknown for which tenants those are.
+const NAMESPACE_OF_LIMITS: &str = "tenant-limits";
+
 /// The lists of specs in a Tenant, with the type of their objects.
 const LISTS: [(&str, &str, &str); 3] = [
     ("limitRanges", "v1", "LimitRange"),
@@ -40,7 +43,7 @@ pub(super) fn of_tenant(tenant: &Value) -> Vec<(String, Value)> {
     for (key, version, kind) in LISTS {
         for (index, spec) in list(tenant, &["spec", key, "items"]).iter().enumerate() {
             let metadata =
-                map! { "name" => format!("capsule-{}-{index}", tenant.name()), "namespace" => NAMES.namespace };
+                map! { "name" => format!("capsule-{}-{index}", tenant.name()), "namespace" => NAMESPACE_OF_LIMITS };
             let object =
                 map! { "apiVersion" => version, "kind" => kind, "metadata" => metadata, "spec" => spec.clone() };
             found.push((format!("spec.{key}.items[{index}]"), object.into()));

@@ -78,3 +78,15 @@ spec:
         expect(&review(&files, &[("namespace.yaml", &namespace(new))]), "not compared", is_unknown);
     }
 }
+
+#[test]
+fn the_limits_of_a_tenant_do_not_apply_to_items_that_may_be_for_another() {
+    let tenant = "apiVersion: capsule.clastix.io/v1beta2
+kind: Tenant
+metadata: {name: a}
+spec:
+  owners: [{kind: User, name: a}]
+  limitRanges: {items: [{limits: [{type: PersistentVolumeClaim, max: {storage: 1Mi}}]}]}";
+    let resource = replication(&format!("{{{}}}", CLAIM.trim().replace('\n', ", ")));
+    expect(&review(&[("a.yaml", tenant)], &[("b.yaml", &resource)]), "is rejected", false);
+}
