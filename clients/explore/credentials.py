@@ -122,11 +122,8 @@ def reconcile(database: Json) -> None:
         send("DELETE", f"{SECRETS}/{name}")
 
 
-def main() -> None:
-    if "clears-at-start" in BUGS:
-        send("DELETE", f"{SECRETS}/users", tolerated=404)
-    if "resets-at-start" in BUGS:
-        send("PUT", f"{SECRETS}/users", {"metadata": {"name": "users"}, "stringData": {"a": "default"}})
+def poll(reconcile: Callable[[Json], None]) -> None:
+    """Reconciles every database in turn, for ever."""
     while True:
         try:
             for database in json.load(send("GET", DATABASES))["items"]:
@@ -134,6 +131,14 @@ def main() -> None:
         except OSError as error:
             print(error)
         time.sleep(0.3)
+
+
+def main() -> None:
+    if "clears-at-start" in BUGS:
+        send("DELETE", f"{SECRETS}/users", tolerated=404)
+    if "resets-at-start" in BUGS:
+        send("PUT", f"{SECRETS}/users", {"metadata": {"name": "users"}, "stringData": {"a": "default"}})
+    poll(reconcile)
 
 
 if __name__ == "__main__":

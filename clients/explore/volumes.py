@@ -7,7 +7,7 @@ It is correct unless its arguments have `deletes-used-claim`. `scales-late` sele
 import json
 import time
 
-from credentials import ensure  # type: ignore[import-not-found]
+from credentials import ensure, poll  # type: ignore[import-not-found]
 from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, Json, send  # type: ignore[import-not-found]
 
 STATEFUL_SETS = "/apis/apps/v1/namespaces/default/statefulsets"
@@ -41,15 +41,5 @@ def reconcile(database: Json) -> None:
         delete_claims(name, 1)
 
 
-def main() -> None:
-    while True:
-        try:
-            for database in json.load(send("GET", DATABASES))["items"]:
-                reconcile(database)
-        except OSError as error:
-            print(error)
-        time.sleep(0.3)
-
-
 if __name__ == "__main__":
-    main()
+    poll(reconcile)

@@ -24,7 +24,7 @@ pub(super) fn of_deletion(old: &Preview, cause: &str) -> Option<Loss> {
 /// Returns the loss from updating an Application. `has_chart_data` is whether its charts have data at stake.
 pub(super) fn of_update(old: Version, new: Version, has_chart_data: bool) -> Option<Loss> {
     let has_data = has_chart_data || old.preview.objects.iter().any(loss::is_at_stake);
-    // The release of a removed component is compared like any other, but so is one that no step installs any more.
+    // The comparison sees that a removed component loses its release, but not that no step installs a declared one.
     let is_declared =
         |name: &str| list(new.application, &["spec", "components"]).iter().any(|it| text(it, &["name"]) == name);
     let is_dropped = |name: &String| is_declared(name) && !new.preview.charts.contains(name);

@@ -58,15 +58,8 @@ fn the_job_of_a_release_may_have_expired() {
 #[test]
 #[ignore = "needs helm"]
 fn helm_4_upgrades_a_root_chart_with_server_side_apply() {
-    let deployment = "apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web}
-spec:
-  selector: {matchLabels: {a: b}}
-  template: {metadata: {labels: {a: b}}, spec: {containers: [{name: web, image: web}]}}
-";
     for (field, expected) in [("strategy: {type: Recreate}", &["warning"][..]), ("replicas: 2", &[])] {
-        let report = review(&[CHART, (TEMPLATE, deployment)], &[(TEMPLATE, &format!("{deployment}  {field}"))]);
+        let report = review(&[CHART, (TEMPLATE, DEPLOYMENT)], &[(TEMPLATE, &format!("{DEPLOYMENT}  {field}"))]);
         assert_eq!(severities(&report, "if Helm 4 has installed"), expected, "{report}");
     }
 }

@@ -18,7 +18,7 @@ fn component_of(object: &str) -> String {
 }
 
 fn claim() -> String {
-    component_of(&format!("{{{}}}", CLAIM.trim().replace('\n', ", ")))
+    component_of(&embedded_claim())
 }
 
 fn review_edit(old: &str, new: &str) -> String {

@@ -111,15 +111,8 @@ fn directory_options_apply_even_beside_a_kustomization() {
 #[test]
 #[ignore = "needs kubectl"]
 fn the_kustomize_options_of_argo_cd_apply() {
-    let deployment = "apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web}
-spec:
-  selector: {matchLabels: {app: web}}
-  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}
-";
     let files =
-        [("shop.yaml", APPLICATION), ("apps/a.yaml", deployment), ("apps/kustomization.yaml", "resources: [a.yaml]")];
+        [("shop.yaml", APPLICATION), ("apps/a.yaml", DEPLOYMENT), ("apps/kustomization.yaml", "resources: [a.yaml]")];
     for (options, switch) in
         [("commonLabels: {a: b}", "labelWithoutSelector"), ("components: [../none]", "ignoreMissingComponents")]
     {

@@ -48,6 +48,13 @@ metadata: {name: data}
 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 ";
 const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\n";
+const DEPLOYMENT: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}
+";
 const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata: {name: shop, namespace: argocd}
@@ -70,6 +77,11 @@ spec:
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 ";
 const TEMPLATE: &str = "chart/templates/a.yaml";
+
+/// Returns [`CLAIM`] as a flow mapping, which another object can embed.
+fn embedded_claim() -> String {
+    format!("{{{}}}", CLAIM.trim().replace('\n', ", "))
+}
 
 /// Writes files to a new directory. A later file replaces an earlier one of the same name.
 fn repository(files: &Files) -> TempDir {

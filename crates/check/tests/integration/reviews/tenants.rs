@@ -20,8 +20,7 @@ spec:
   resourceQuotas: {items: [{hard: {pods: '10'}}]}
   limitRanges: {items: [{limits: [{type: Container, max: {cpu: '2'}, min: {cpu: '1'}}]}]}
   networkPolicies: {items: [{podSelector: {}, egress: [{to: [{ipBlock: {cidr: 10.0.0.0/8}}]}]}]}";
-    let claim = CLAIM.trim().replace('\n', ", ").replace("data}", "'{{ tenant.name }}'}");
-    let resource = replication(&format!("{{{claim}}}"));
+    let resource = replication(&embedded_claim().replace("data}", "'{{ tenant.name }}'}"));
     for (written, old, new, message) in [
         (tenant, "0/8", "0", "its NetworkPolicy capsule-a-0 is rejected"),
         (tenant, "cpu: '1'", "cpu: '4'", "its LimitRange capsule-a-0 is rejected"),
@@ -64,8 +63,8 @@ spec:
   resyncPeriod: 60s
   resources:
   - namespaceSelector: {{matchLabels: {{storage: shared}}}}
-    rawItems: [{{{}}}]",
-        CLAIM.trim().replace('\n', ", ")
+    rawItems: [{}]",
+        embedded_claim()
     );
     let namespace =
         |labels| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: a, labels: {{{labels}}}}}}}");
@@ -87,6 +86,6 @@ metadata: {name: a}
 spec:
   owners: [{kind: User, name: a}]
   limitRanges: {items: [{limits: [{type: PersistentVolumeClaim, max: {storage: 1Mi}}]}]}";
-    let resource = replication(&format!("{{{}}}", CLAIM.trim().replace('\n', ", ")));
+    let resource = replication(&embedded_claim());
     expect(&review(&[("a.yaml", tenant)], &[("b.yaml", &resource)]), "is rejected", false);
 }
