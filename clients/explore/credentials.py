@@ -71,7 +71,8 @@ def render_config(old: Json, database: Json, service: Json, password: str) -> Js
 
 def render_encoded(old: Json, replicas: int, password: str) -> Json:
     login = base64.b64encode(f"user{replicas}:{password}".encode())
-    values = {"auth": b'{"auth": "' + login + b'"}', "config": gzip.compress(f"password: {password}\nreplicas: {replicas}\n".encode(), mtime=0)}
+    config = gzip.compress(f"password: {password}\nreplicas: {replicas}\n".encode(), mtime=0)
+    values = {"auth": b'{"auth": "' + login + b'"}', "config": config, "nested": base64.urlsafe_b64encode(config).rstrip(b"=")}
     data = {key: base64.b64encode(value).decode() for key, value in values.items()}
     return {"data": data | {key: value for key, value in old.get("data", {}).items() if f"stale-encoded-{key}" in BUGS}}
 

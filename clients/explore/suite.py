@@ -651,7 +651,7 @@ def test_an_edit_that_may_lose_data_is_no_result_unless_it_is_accepted(work: Pat
 
 def test_a_setting_that_is_encoded_with_a_password_is_compared(work: Path) -> None:
     steps = "small.yaml large.yaml"
-    for key in ["auth", "config"]:
+    for key in ["auth", "config", "nested"]:
         expect(derive(work, 1, f"encodes stale-encoded-{key}", None, steps=steps), f"Secret default/db-encoded has data.{key}")
     derive(work, 0, "encodes", None, steps=steps)
 

@@ -1,6 +1,6 @@
 //! Collects the confidential parts of a Secret, which an operator may copy to its log or to other objects.
 
-use crate::state::{Passwords, is_unlike_name, may_be_password, text};
+use crate::state::{Passwords, is_unlike_name, may_be_password, printable, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use confidential::Redactor;
@@ -42,9 +42,11 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
             secrets.note_values(&document);
         }
     }
-    let values = entries(secret).map(|(_, value)| value);
-    for value in values.filter(|value| value.len() < MAX_VALUE && !value.starts_with("-----BEGIN ")) {
-        let named = BTreeSet::from_iter(named_passwords(&value));
+    // A finding shows the copy of an encoded value as its text.
+    let decoded = contents(secret).map(|(_, bytes)| printable(&bytes).into_owned());
+    let values = BTreeSet::from_iter(entries(secret).map(|(_, value)| value).chain(decoded));
+    for value in values.iter().filter(|value| value.len() < MAX_VALUE && !value.starts_with("-----BEGIN ")) {
+        let named = BTreeSet::from_iter(named_passwords(value));
         for part in value.lines().flat_map(parts).chain(named.iter().copied()).collect::<BTreeSet<_>>() {
             let decoded = percent_decode_str(part).decode_utf8_lossy();
             let forms = BTreeSet::from([part, &decoded]).into_iter();
@@ -194,6 +196,7 @@ mod tests {
             ("postgres://app:s3cr3t.pa55w0rd@db/shop", "s3cr3t.pa55w0rd"),
             ("redis://:correct-horse@db", "correct-horse"),
             ("Host=db;Password=battery.staple;Port=1", "battery.staple"),
+            ("conf: cGFzc3dvcmQ9Y29ycmVjdC1ob3JzZQ", "correct-horse"),
             ("id: zpqwxynmabcdrstu", "zpqwxynmabcdrstu"),
         ] {
             let mut secrets = Redactor::default();

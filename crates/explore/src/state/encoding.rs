@@ -1,46 +1,100 @@
-//! Turns a value into a text in which a setting can be distinguished from a generated part.
+//! Removes the layers of gzip and base64 from a value, so that its settings and generated parts can be compared.
 
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use data_encoding::HEXLOWER;
 use flate2::read::MultiGzDecoder;
 use regex::{Captures, Regex};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::sync::LazyLock;
 
 /// The first bytes of the gzip format.
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
-/// The size from which a compressed value stays binary.
+/// The number of bytes that are decompressed for one value, in all of its layers.
 const MAX_DECOMPRESSED: usize = 4 << 20;
+/// The number of nested encodings that are removed. A gzip file can contain itself.
+const MAX_LAYERS: usize = 8;
+/// The number of characters that encode the shortest quote in base64.
+const MIN_ENCODED: usize = 8;
 
-/// Matches a word that may be in base64. A shorter random one can decode to a text by chance. The match includes dots
-/// and the URL alphabet, so that no part of a name or a token is decoded by itself.
+/// Matches a word that may be in base64. A shorter random one can decode to a text by chance. The match includes dots,
+/// so that no part of a name or a token is decoded by itself.
 static WORD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[A-Za-z0-9+/._-]{14,}={0,2}").ok());
 
-/// Returns a value as a text, decompressed and with its base64 words decoded. A binary value is in hexadecimal.
-pub(super) fn printable(bytes: &[u8]) -> Cow<'_, str> {
-    match (str::from_utf8(bytes), decompressed(bytes)) {
-        (Ok(text), _) => with_decoded_words(text),
-        (_, Some(text)) => with_decoded_words(&text).into_owned().into(),
-        (_, None) => HEXLOWER.encode(bytes).into(),
+/// Returns a value as a text, without its layers of encoding. A binary value is in hexadecimal.
+pub(crate) fn printable(bytes: &[u8]) -> Cow<'_, str> {
+    let mut decoder = Decoder::new();
+    match str::from_utf8(bytes) {
+        Ok(text) => decoder.with_decoded_words(text, MAX_LAYERS),
+        Err(_) => decoder.text(bytes.to_vec(), MAX_LAYERS).unwrap_or_else(|| HEXLOWER.encode(bytes)).into(),
     }
 }
 
-fn decompressed(bytes: &[u8]) -> Option<String> {
-    if !bytes.starts_with(&GZIP_MAGIC) {
-        return None;
-    }
-    let mut content = Vec::new();
-    MultiGzDecoder::new(bytes).take(MAX_DECOMPRESSED as u64).read_to_end(&mut content).ok()?;
-    as_text(content).filter(|text| text.len() < MAX_DECOMPRESSED)
+/// Returns whether a value passes a test, or the content of any of its encoded parts does. That content may be binary.
+pub(super) fn any_layer(bytes: &[u8], test: &dyn Fn(&[u8]) -> bool) -> bool {
+    Decoder::new().any_layer(bytes, MAX_LAYERS, test)
 }
 
-fn with_decoded_words(text: &str) -> Cow<'_, str> {
-    // A PEM block is one generated part in either form.
-    let decoded = |word: &str| as_text(STANDARD.decode(word).ok()?).filter(|text| !text.starts_with("-----BEGIN "));
-    let replacement = |word: &Captures<'_>| decoded(&word[0]).unwrap_or_else(|| word[0].to_owned());
-    WORD.as_ref().map_or(text.into(), |word| word.replace_all(text, replacement))
+/// The decoder of one value.
+struct Decoder {
+    /// The number of bytes that it may still decompress.
+    budget: usize,
+}
+
+impl Decoder {
+    fn new() -> Decoder {
+        Decoder { budget: MAX_DECOMPRESSED }
+    }
+
+    /// Returns the text within the content of a layer, unless there is none.
+    fn text(&mut self, content: Vec<u8>, layers: usize) -> Option<String> {
+        let layers = layers.checked_sub(1)?;
+        if let Some(inner) = self.decompress(&content) {
+            return self.text(inner, layers);
+        }
+        Some(self.with_decoded_words(&as_text(content)?, layers).into_owned())
+    }
+
+    fn with_decoded_words<'a>(&mut self, text: &'a str, layers: usize) -> Cow<'a, str> {
+        let replacement = |word: &Captures<'_>| {
+            let decoded = from_base64(word[0].trim_end_matches('=').as_bytes()).and_then(|it| self.text(it, layers));
+            // A PEM block is one generated part in either form.
+            decoded.filter(|text| !text.starts_with("-----BEGIN ")).unwrap_or_else(|| word[0].to_owned())
+        };
+        WORD.as_ref().map_or(text.into(), |word| word.replace_all(text, replacement))
+    }
+
+    fn any_layer(&mut self, bytes: &[u8], layers: usize, test: &dyn Fn(&[u8]) -> bool) -> bool {
+        if test(bytes) {
+            return true;
+        }
+        let Some(layers) = layers.checked_sub(1) else { return false };
+        if let Some(content) = self.decompress(bytes) {
+            return self.any_layer(&content, layers, test);
+        }
+        // The punctuation of each alphabet separates the words of the other.
+        let words = |signs: [u8; 2]| bytes.split(move |byte| !byte.is_ascii_alphanumeric() && !signs.contains(byte));
+        let words = BTreeSet::from_iter(words(*b"+/").chain(words(*b"-_")).filter(|word| word.len() >= MIN_ENCODED));
+        words.into_iter().filter_map(from_base64).any(|content| self.any_layer(&content, layers, test))
+    }
+
+    /// Returns the content of a complete gzip file that fits in the budget.
+    fn decompress(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
+        if !bytes.starts_with(&GZIP_MAGIC) {
+            return None;
+        }
+        let mut content = Vec::new();
+        let result = MultiGzDecoder::new(bytes).take(self.budget as u64).read_to_end(&mut content);
+        self.budget = self.budget.saturating_sub(content.len());
+        (result.is_ok() && self.budget > 0).then_some(content)
+    }
+}
+
+/// Decodes a word without padding, in the standard or the URL-safe alphabet.
+fn from_base64(word: &[u8]) -> Option<Vec<u8>> {
+    STANDARD_NO_PAD.decode(word).or_else(|_| URL_SAFE_NO_PAD.decode(word)).ok()
 }
 
 fn as_text(bytes: Vec<u8>) -> Option<String> {
@@ -50,6 +104,7 @@ fn as_text(bytes: Vec<u8>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::engine::general_purpose::{STANDARD, URL_SAFE};
     use flate2::Compression;
     use flate2::read::GzEncoder;
 
@@ -72,6 +127,34 @@ mod tests {
         ] {
             assert_eq!(printable(text.as_bytes()), text);
         }
+    }
+
+    #[test]
+    fn layers_are_removed_in_any_order() {
+        let text = "level=info???>>>!";
+        let encodings: [fn(&[u8]) -> Vec<u8>; 4] = [
+            compressed,
+            |bytes| STANDARD.encode(bytes).into(),
+            |bytes| URL_SAFE.encode(bytes).into(),
+            |bytes| URL_SAFE_NO_PAD.encode(bytes).into(),
+        ];
+        for inner in encodings {
+            for outer in encodings {
+                let value = outer(&inner(text.as_bytes()));
+                assert_eq!(printable(&value), text);
+                assert!(any_layer(&value, &|content| content == text.as_bytes()));
+                assert!(!any_layer(&value, &|content| content == b"level=debug"));
+            }
+        }
+    }
+
+    #[test]
+    fn the_limits_apply_to_the_whole_value() {
+        let word = STANDARD.encode(compressed(&vec![b' '; MAX_DECOMPRESSED / 2]));
+        assert_eq!(printable(format!("{word},{word}").as_bytes()).trim_start(), format!(",{word}"));
+        let nested = (0..=MAX_LAYERS).fold(b"text".to_vec(), |content, _| compressed(&content));
+        assert_eq!(printable(&nested), HEXLOWER.encode(&nested));
+        assert!(!any_layer(&nested, &|content| content == b"text"));
     }
 
     #[test]

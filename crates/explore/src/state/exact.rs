@@ -1,10 +1,10 @@
 //! Traces the values of Secrets to the objects from which they were copied.
 
-use super::encoding::printable;
+use super::encoding::{any_layer, printable};
 use super::loss::is_secret_value;
 use super::{Id, differing, flatten, keys};
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -144,7 +144,7 @@ impl fmt::Debug for Exact {
     }
 }
 
-/// Returns whether a text contains a value, as it is or in base64, unless the value is too short to decide that.
+/// Returns whether a text contains a value, as it is or encoded, unless the value is too short to decide that.
 pub(crate) fn quotes(text: &[u8], value: &[u8]) -> Option<bool> {
     let contains = |text: &[u8]| {
         let has = |part: &[u8]| memmem::find(text, part).is_some();
@@ -152,10 +152,7 @@ pub(crate) fn quotes(text: &[u8], value: &[u8]) -> Option<bool> {
         let has_words = str::from_utf8(value).is_ok() && value.iter().any(u8::is_ascii_alphanumeric);
         if has_words { value.split(|byte| !byte.is_ascii_alphanumeric()).all(has) } else { has(value) }
     };
-    let encoded = text.split(|byte| !byte.is_ascii_alphanumeric() && !b"+/".contains(byte));
-    let mut decoded =
-        encoded.filter(|part| part.len() > MIN_QUOTE).filter_map(|part| STANDARD_NO_PAD.decode(part).ok());
-    (value.len() >= MIN_QUOTE).then(|| contains(text) || decoded.any(|part| contains(&part)))
+    (value.len() >= MIN_QUOTE).then(|| any_layer(text, &contains))
 }
 
 /// Turns lists with keys into maps, so that a scalar has the same path as its compared field.

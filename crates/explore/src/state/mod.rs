@@ -28,6 +28,7 @@ mod volatile;
 pub(crate) use baseline::{Baseline, Checkpoint, Version};
 pub(crate) use claims::mentions_volume;
 pub(crate) use data::DataFields;
+pub(crate) use encoding::printable;
 pub(crate) use exact::quotes;
 pub use id::Id;
 pub use ignore::Ignore;
