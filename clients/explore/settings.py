@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `one-replica`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `omits-readiness`, `one-replica`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -125,7 +125,7 @@ def reconcile(database: Json) -> None:
         conditions = [{"type": "Ready", "status": "True"}, {"type": "PeersReady", "status": str(data["replicas"] == "2")}]
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"conditions": conditions}}, tolerated=409)
     if "reports-failover" in BUGS:
-        report = {"ready": True, "failoverEnabled": data["replicas"] == "2"}
+        report = {"failoverEnabled": data["replicas"] == "2"} | ({} if "omits-readiness" in BUGS else {"ready": True})
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": report}, tolerated=409)
     if "stores-env" in BUGS:
         send("POST", SECRETS, {"metadata": {"name": name}, "stringData": database.get("spec", {}).get("env", {})}, tolerated=409)

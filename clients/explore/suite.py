@@ -450,6 +450,11 @@ def test_the_status_of_a_ready_resource_excuses_no_difference(work: Path) -> Non
     check_history(work, 0, "reports-peers", "large.yaml", "small.yaml")
 
 
+def test_a_part_of_a_field_name_excuses_no_difference(work: Path) -> None:
+    output = check_history(work, 1, "reports-failover omits-readiness keeps-replicas", "small.yaml", "large.yaml")
+    expect(output, 'data.first: "1" instead of "2"')
+
+
 def test_an_early_unusable_value_excuses_unfinished_work_until_it_is_reverted(work: Path) -> None:
     # As with a webhook that validates only creations, no run can skip the first step.
     checks = {"invariants": ["Database: operation != 'CREATE' || object.spec.replicas != 2"]}

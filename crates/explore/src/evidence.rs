@@ -5,12 +5,15 @@ use crate::recording::Recording;
 use crate::rig::Write;
 use crate::scenario::{Action, Step};
 use crate::state::{Change, Checkpoint, Fields, Id, Object, Readiness, Symptom, is_within, text};
+use regex::Regex;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
-/// Parts of the names of the conditions and fields that report a problem if they are set.
-const PROBLEMS: [&str; 5] = ["degraded", "error", "fail", "invalid", "stalled"];
-/// Parts of the names of the conditions and fields that report a problem if they are false.
+/// The words in the names of the conditions and fields that report a problem if they are set.
+const PROBLEMS: [&str; 9] =
+    ["degraded", "error", "errored", "fail", "failed", "failing", "failure", "invalid", "stalled"];
+/// The starts of the words in the names of the conditions and fields that report a problem if they are false.
 const GOALS: [&str; 6] = ["ready", "available", "reconciled", "synced", "succe", "complete"];
 /// Parts of the names and values that show only that the operator has seen an object.
 const ATTEMPTS: [&str; 8] =
@@ -18,6 +21,9 @@ const ATTEMPTS: [&str; 8] =
 
 /// The fields of a status that describe the last reconciliation. Others, such as `lastError`, may be history.
 const VERDICTS: [&str; 3] = [".status.conditions", ".status.error", ".status.errorMessage"];
+
+/// Matches a word of a name in camel case, snake case or capitals.
+static WORD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[A-Z]?[a-z]+|[A-Z]+\b").ok());
 
 /// The message of one field of a status, in ascending order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -191,7 +197,7 @@ fn readiness(fields: &Fields) -> Option<bool> {
 }
 
 /// Returns whether the last reconciliation has failed. Unless a field proves readiness, a condition that reports a
-/// problem overrides a phase. The name of another field, such as `failoverMode`, is too weak a sign.
+/// problem overrides a phase.
 fn is_failing(fields: &Fields) -> bool {
     let mut verdicts = status(fields).filter(|(path, _)| VERDICTS.iter().any(|verdict| is_within(path, verdict)));
     !has_result(fields) && verdicts.any(|(path, value)| signal(path, value) == Signal::Problem)
@@ -210,16 +216,33 @@ fn signal(path: &str, value: &Value) -> Signal {
     let is_false = *value == false || value == "False";
     let is_empty = *value == 0 || matches!(value.as_str(), Some("" | Object::VOLATILE | "Unknown"));
     let is_halted = matches!(Readiness::of(text(value)), Readiness::NotReady | Readiness::Paused);
+    let subjects = subjects(name);
+    let names_problem = subjects.iter().any(|word| PROBLEMS.contains(&word.trim_end_matches('s')));
+    let names_goal = subjects.iter().any(|word| GOALS.iter().any(|goal| word.starts_with(goal)));
     match name {
         _ if Readiness::PHASES.contains(&path) && is_halted => Signal::Problem,
         ".message" | ".reason" if mentions(text(value), &PROBLEMS) => Signal::Nothing,
         _ if is_empty => Signal::Nothing,
         // A count of failures can be part of a result.
-        _ if mentions(name, &PROBLEMS) && (is_false || value.is_number()) => Signal::Nothing,
-        _ if mentions(name, &PROBLEMS) || (is_false && mentions(name, &GOALS)) => Signal::Problem,
-        _ if mentions(name, &ATTEMPTS) => Signal::Nothing,
+        _ if names_problem && (is_false || value.is_number()) => Signal::Nothing,
+        _ if names_problem || (is_false && names_goal) => Signal::Problem,
+        // A mere part of a name proves neither a problem nor a result.
+        _ if mentions(name, &PROBLEMS) || mentions(name, &ATTEMPTS) => Signal::Nothing,
         _ => Signal::Result,
     }
+}
+
+/// Returns the words of a path within a status that name what its value is, in lowercase.
+///
+/// The type of a condition is a statement, in which each word counts. Any other key is a compound, whose last word
+/// decides: `lastError` and `errorMessage` are errors, but `errorPage` is a page.
+fn subjects(name: &str) -> Vec<String> {
+    let words = |key| WORD.iter().flat_map(move |word| word.find_iter(key)).map(|word| word.as_str().to_lowercase());
+    if let Some(condition) = name.strip_prefix(".conditions.") {
+        return words(condition).collect();
+    }
+    let is_subject = |word: &String| !matches!(word.trim_end_matches('s'), "message" | "msg" | "reason");
+    name.split('.').filter_map(|key| words(key).filter(is_subject).last()).collect()
 }
 
 fn mentions(text: &str, parts: &[&str]) -> bool {
@@ -265,6 +288,25 @@ mod tests {
             (json!({"phase": "Running", "conditions": [condition("Reconciled", "False")]}), 1),
             (json!({"phase": "Paused"}), 1),
             (json!({"lastError": "no route"}), 1),
+        ] {
+            let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "status": status});
+            let objects = vec![Rules::default().reduce(object).unwrap().into()];
+            assert_eq!(obstacles(&Checkpoint { objects, ..Checkpoint::default() }).len(), expected, "{status}");
+        }
+    }
+
+    #[test]
+    fn only_the_subject_of_a_name_reports_a_problem() {
+        let condition = |name: &str| json!({"conditions": [{"type": name, "status": "True"}]});
+        for (status, expected) in [
+            (json!({"failoverEnabled": true, "failover": {"mode": "auto"}}), 0),
+            (json!({"failurePolicy": "Retry", "failureDomains": ["a"], "errorPage": "/500"}), 0),
+            (json!({"installed": true, "alreadyMigrated": false, "readyForUpgrade": false}), 0),
+            (condition("FailoverConfigured"), 0),
+            (condition("Installed"), 0),
+            (condition("InvalidSpec"), 1),
+            (json!({"lastTLSError": "a", "last_error": "a", "failureReason": "a", "syncFailed": true}), 4),
+            (json!({"errors": [{"code": "a"}], "databaseReady": false}), 2),
         ] {
             let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "status": status});
             let objects = vec![Rules::default().reduce(object).unwrap().into()];
@@ -380,6 +422,7 @@ mod tests {
             (json!({"state": "Error"}), false),
             (json!({"endpoint": "a", "lastError": "no route"}), false),
             (json!({"message": "failed to connect"}), false),
+            (json!({"failureCount": 2}), false),
             (json!({"kopf": {"dummy": "a"}}), false),
             (conditions(&[("Degraded", "True"), ("Reconciled", "False")]), false),
             (conditions(&[("Synced", "False"), ("Accepted", "True")]), false),
