@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A third operator, which polls. A Database gets a Service, a password, a Deployment with a claim, and values that are derived from those.
 
-It is correct unless its arguments name some of the planted bugs. `encodes`, `labels` and `salted` select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `encodes`, `labels`, `revisions` and `salted` select other correct behavior.
 """
 
 import base64
@@ -23,6 +23,7 @@ PROCESS_ID = str(uuid.uuid4())
 
 first_seen: dict[str, float] = {}
 addresses: dict[str, str] = {}
+first_revisions: dict[str, str] = {}
 migrated: set[str] = set()
 started: set[str] = set()
 
@@ -98,7 +99,13 @@ def reconcile(database: Json) -> None:
     ensure(CONFIG_MAPS, {"name": name} if "no-owner" in BUGS else metadata, lambda old: render_config(old, database, service, hashed))
     claim = f"{name}-{replicas}" if "moves-claim" in BUGS else name
     ensure(CLAIMS, ({} if "retains" in BUGS else metadata) | {"name": claim}, lambda old: {} if old else {"spec": CLAIM_SPEC})
-    pod = {"containers": [{"name": "db", "image": "db"}], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]}
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]
+    if "revisions" in BUGS:
+        revision = f"{name}-{hashlib.sha256(secret['data']['settings'].encode()).hexdigest()[:8]}"
+        ensure(SECRETS, metadata | {"name": revision}, lambda _: {"data": secret["data"]})
+        first = first_revisions.setdefault(uid, revision)
+        volumes.append({"name": "settings", "secret": {"secretName": first if "stale-revision" in BUGS else revision}})
+    pod = {"containers": [{"name": "db", "image": "db"}], "volumes": volumes}
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
     ensure(DEPLOYMENTS, metadata, lambda _: {"spec": spec})
     if "forgets-id" in BUGS and database.get("status", {}).get("id") != PROCESS_ID:

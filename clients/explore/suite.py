@@ -661,6 +661,12 @@ def test_a_setting_that_is_encoded_with_a_password_is_compared(work: Path) -> No
     derive(work, 0, "encodes", None, steps=steps)
 
 
+def test_only_the_revision_of_a_secret_that_is_in_use_is_compared(work: Path) -> None:
+    steps = "small.yaml large.yaml"
+    expect(derive(work, 0, "revisions", None, steps=steps), "Secret default/db-* exists twice instead of once")
+    expect(derive(work, 1, "revisions stale-revision", None, steps=steps), "Secret default/db-* has data.settings")
+
+
 def test_an_id_in_a_status_must_survive_a_restart(work: Path) -> None:
     expect(derive(work, 1, "forgets-id", {"type": "restart"}), "Database default/db gets a new value for status.id")
 

@@ -74,6 +74,12 @@ impl Checkpoint {
         })
     }
 
+    /// Returns whether another object names this one outside its status and metadata.
+    fn uses(&self, object: &Object) -> bool {
+        let others = self.objects.iter().filter(|other| other.id != object.id);
+        others.flat_map(|other| configuration(&other.fields)).any(|(_, value)| text(value).contains(&object.id.name))
+    }
+
     /// Returns the objects that some resources own, directly or indirectly.
     pub fn dependents(&self, owners: &BTreeSet<&Id>) -> BTreeSet<&Id> {
         let mut owners = Vec::from_iter(owners.iter().copied());
@@ -267,9 +273,18 @@ impl Baseline {
     }
 
     /// Returns how a state differs from references that are one checkpoint each, the worst first.
+    ///
+    /// An operator may keep the earlier revisions of an object whose name is generated, for example from a hash. If there
+    /// are more than in any reference, all are counted, but only the fields of those in use are compared.
     pub fn differences(&self, state: &Checkpoint) -> Vec<Symptom> {
         let expected: Vec<&View> = self.runs.iter().chain(&self.outvoted).flatten().collect();
-        let mut symptoms = compare_states(&View::new(state, &self.names), &expected);
+        let counts = View::new(state, &self.names).counts;
+        let has_revisions = |id: &Id| {
+            let most = expected.iter().map(|view| count(&view.counts, id)).max().unwrap_or_default();
+            (1..count(&counts, id)).contains(&most)
+        };
+        let actual = View::of_selected(state, &self.names, |id, object| !has_revisions(id) || state.uses(object));
+        let mut symptoms = compare_states(&actual, &expected);
         Symptom::sort(&mut symptoms);
         symptoms
     }
@@ -363,7 +378,7 @@ fn compare_states(actual: &View, expected: &[&View]) -> Vec<Symptom> {
     }
     for (id, fields) in &actual.fields {
         let views =
-            Vec::from_iter(expected.iter().copied().filter(|view| view.counts.get(id) == actual.counts.get(id)));
+            Vec::from_iter(expected.iter().copied().filter(|view| view.merged.get(id) == actual.merged.get(id)));
         let peers: Vec<&Fields> = views.iter().filter_map(|view| view.fields.get(id)).collect();
         // One of several references cannot show which of its fields are random.
         let Some(first) = peers.first().filter(|_| peers.len() > 1 || expected.len() == 1) else { continue };
@@ -520,6 +535,22 @@ mod tests {
             let symptoms =
                 [baseline.judge(2..3, &states[1], &states[2]), baseline.rewritten(2..3, &states[2])].concat();
             assert_eq!(symptoms.first().map(Symptom::to_string).unwrap_or_default(), expected, "{actual}");
+        }
+    }
+
+    #[test]
+    fn only_the_revision_in_use_is_compared_with_a_new_cluster() {
+        let [first, second] =
+            ["r1", "r2"].map(|word| [checkpoint(&format!("Map/db-{word}=new,pw{word} Pod/a=db-{word}"))]);
+        let baseline = Baseline::new(&[&first, &second], None);
+        let surplus = "Map db-* exists twice instead of once";
+        for (used, expected) in [
+            ("r4", &[surplus][..]),
+            ("r3", &[surplus, r#"Map db-* has data.key: "old,<generated>" instead of "new,<generated>""#]),
+        ] {
+            let differences =
+                baseline.differences(&checkpoint(&format!("Map/db-r3=old,pwr3 Map/db-r4=new,pwr4 Pod/a=db-{used}")));
+            assert_eq!(Vec::from_iter(differences.iter().map(Symptom::to_string)), expected, "{used}");
         }
     }
 

@@ -67,7 +67,7 @@ impl<'a> DataFields<'a> {
 fn is_data(part: &Part<'_>, view: &View) -> bool {
     // The status or an annotation of a custom resource can be the only record of something outside the cluster.
     let is_record = part.id.builtin_kind().is_empty() && is_bookkeeping(part.path);
-    let is_in_name = view.objects.values().any(|object| object.id.name.contains(&part.slot().0[0]));
+    let is_in_name = view.exact_names.iter().any(|name| name.contains(&part.slot().0[0]));
     (is_record || !part.is_mark())
         && part.id.group != "batch"
         && !(part.is_digest() || is_in_name || is_tls_material(part.id, part.path, view))

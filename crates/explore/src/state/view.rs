@@ -15,6 +15,10 @@ use std::sync::Arc;
 pub(super) struct View {
     pub counts: BTreeMap<Id, usize>,
     pub fields: BTreeMap<Id, Fields>,
+    /// The number of objects that were merged into each entry of `fields`.
+    pub merged: BTreeMap<Id, usize>,
+    /// The names of all objects, with their generated parts.
+    pub exact_names: Vec<String>,
     /// The objects that were not merged.
     pub objects: BTreeMap<Id, Arc<Object>>,
     /// The creations of Jobs and data-bearing objects.
@@ -32,19 +36,30 @@ pub(super) struct View {
 
 impl View {
     pub fn new(checkpoint: &Checkpoint, names: &Names) -> View {
+        View::of_selected(checkpoint, names, |_, _| true)
+    }
+
+    /// Returns a view that counts every object, but has the fields of only some. `is_selected` gets the common name too.
+    pub fn of_selected(checkpoint: &Checkpoint, names: &Names, is_selected: impl Fn(&Id, &Object) -> bool) -> View {
         let (aliases, mut view) = (names.aliases(checkpoint.mentioned()), View::default());
         let references = aliases.among(checkpoint.objects.iter().map(Arc::as_ref));
         let mut merged = BTreeMap::<Id, BTreeMap<String, Vec<Value>>>::new();
         for object in &checkpoint.objects {
-            *view.counts.entry(aliases.id(&object.id)).or_default() += 1;
-            let fields = merged.entry(aliases.id(&object.id)).or_default();
+            let id = aliases.id(&object.id);
+            *view.counts.entry(id.clone()).or_default() += 1;
+            view.exact_names.push(object.id.name.clone());
+            if !is_selected(&id, object) {
+                continue;
+            }
+            *view.merged.entry(id.clone()).or_default() += 1;
+            view.objects.insert(id.clone(), object.clone());
+            let fields = merged.entry(id).or_default();
             for (path, value) in &object.fields {
                 let value = value.as_str().map_or_else(|| value.clone(), |text| references.text(text).into());
                 fields.entry(references.text(path)).or_default().push(value);
             }
         }
-        view.objects = checkpoint.objects.iter().map(|object| (aliases.id(&object.id), object.clone())).collect();
-        view.objects.retain(|id, _| count(&view.counts, id) == 1);
+        view.objects.retain(|id, _| count(&view.merged, id) == 1);
         let join = |(path, mut values): (String, Vec<Value>)| {
             values.sort_by_cached_key(Value::to_string);
             (path, if values.len() == 1 { values.remove(0) } else { values.into() })
