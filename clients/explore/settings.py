@@ -111,6 +111,10 @@ def reconcile(database: Json) -> None:
     if "names-token" in BUGS and data["replicas"] == "2":
         for token in [PROCESS_ID] if "random" in BUGS else [FIXED_TOKEN.lower(), PLAIN_PASSWORD]:
             send("POST", CONFIG_MAPS, {"metadata": {"name": f"user-{token}"}}, tolerated=409)
+    if "stores-words" in BUGS:
+        send("POST", SECRETS, {"metadata": {"name": name}, "stringData": {"words": "\n".join(database.get("spec", {}).get("words", []))}}, tolerated=409)
+    if "trusts-user" in BUGS and send("POST", CONFIG_MAPS, {"metadata": {"name": f"user-{PLAIN_PASSWORD}"}}, tolerated=409).status != 409:
+        send("POST", CONFIG_MAPS, {"metadata": {"name": "grants"}})
     if "leaks" in BUGS and data["replicas"] == "2":
         send("POST", CONFIG_MAPS, {"metadata": {"name": f"{'shared' if 'shares-peers' in BUGS and name != 'db' else name}-peers"}}, tolerated=409)
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):

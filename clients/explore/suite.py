@@ -323,6 +323,16 @@ def test_a_generated_edit_reveals_no_password_of_its_sample(work: Path) -> None:
         assert "Zq8kLm3vXw9" not in text, text
 
 
+def test_a_generated_edit_of_a_list_repeats_no_item(work: Path) -> None:
+    schema = "words: {type: array, items: {type: string}}"
+    (work / "crd").write_text((HERE / "crd.yaml").read_text().replace("replicas: {type: integer}", schema))
+    (work / "db").write_text("{apiVersion: example.com/v1, kind: Database, metadata: {name: db}, spec: {words: [swordfish, correct-horse-7]}}")
+    output = explore(work, 1, f"--setup={work}/crd", "--operator=./settings.py stores-words", "--edits=3", f"{work}/db").stdout
+    expect(output, 'with spec.words.2="explore"')
+    for text in [output, *(path.read_text() for path in work.glob("[0-9]*.*"))]:
+        assert not re.search("swordfish|correct-horse", text), text[:5000]
+
+
 def with_switches(work: Path, *names: str) -> str:
     """Returns the flag for a CRD that also has some boolean fields, and requires the replicas."""
     fields = "".join(f"{name}: {{type: boolean}}, " for name in names)
@@ -805,6 +815,18 @@ def test_a_name_has_no_password(work: Path) -> None:
     for output in outputs:
         expect(output, "user-***")
         assert not re.search("user-(swordfish|xk93mq7zlp|[0-9a-f]{16})", output), output[:5000]
+
+
+def test_a_replay_file_repeats_a_fault_without_the_password_in_its_name(work: Path) -> None:
+    write = {"verb": "create", "resource": "configmaps", "object": "default/user-swordfish", "nth": 1}
+    (work / "secret").write_text("{apiVersion: v1, kind: Secret, metadata: {name: users}, stringData: {password: swordfish}}")
+    setup = ["--setup=crd.yaml", f"--setup={work}/secret"]
+    inject(work, 1, "trusts-user", {"type": "crash", "write": write}, *setup)
+    saved = (work / "1.yaml").read_text()
+    assert "default/user-***" in saved and "swordfish" not in saved, saved
+    result = explore(work, 1, f"--replay={work}/1.yaml", *setup)
+    expect(result.stdout, "ConfigMap default/grants is missing if the operator is killed after `create configmaps default/user-***`", "Tested 1 of 1")
+    assert "no longer occurs" not in result.stderr, result
 
 
 def test_an_interrupted_exploration_does_not_blame_the_time(work: Path) -> None:

@@ -12,7 +12,7 @@ use std::fmt;
 pub(crate) struct Edit {
     pub kind: String,
     pub name: String,
-    /// The keys and list indexes that lead to the field. Its parent must exist.
+    /// The keys and list indexes that lead to the field. Its parent must exist. The length of a list adds an item.
     pub field: Vec<String>,
     /// The new value. Without one, the field is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -47,22 +47,27 @@ impl Edit {
         match (parent, self.value.clone()) {
             (Some(Value::Object(map)), Some(value)) => _ = map.insert(last.clone(), value),
             (Some(Value::Object(map)), None) => _ = map.remove(last),
-            (Some(Value::Array(list)), Some(value)) => {
-                *last.parse::<usize>().ok().and_then(|index| list.get_mut(index)).ok_or_else(missing)? = value;
+            (Some(Value::Array(list)), value) => {
+                let index = last.parse::<usize>().ok().filter(|index| *index <= list.len()).ok_or_else(missing)?;
+                list.splice(index..list.len().min(index + 1), value);
             }
             _ => return Err(missing().into()),
         }
         Ok(object::json::parse(&serde_json::to_vec(&root)?)?)
     }
 
-    /// Returns a live object in which the edit's field is as in a manifest.
+    /// Returns a live object in which the edit's field is as in a manifest. An item is copied with its whole list.
     pub fn copy(&self, manifest: &object::Value, live: &object::Value) -> Result<object::Value, Cause> {
         let root = to_json(manifest);
-        let value = self.field.iter().try_fold(&root, |value, key| match value {
-            Value::Array(list) => list.get(key.parse::<usize>().ok()?),
-            value => value.get(key),
-        });
-        Edit { value: value.cloned(), ..self.clone() }.apply(live)
+        let value_at = |field: &[String]| {
+            field.iter().try_fold(&root, |value, key| match value {
+                Value::Array(list) => list.get(key.parse::<usize>().ok()?),
+                value => value.get(key),
+            })
+        };
+        let parent = self.field.split_last().map(|(_, parent)| parent);
+        let field = parent.filter(|parent| value_at(parent).is_some_and(Value::is_array)).unwrap_or(&self.field);
+        Edit { field: field.to_vec(), value: value_at(field).cloned(), ..self.clone() }.apply(live)
     }
 }
 
@@ -93,7 +98,9 @@ mod tests {
             ("spec.a", None, Some(json!({"l": [{"b": 2}]}))),
             ("spec.l.0.b", Some(json!(3)), Some(json!({"a": 1, "l": [{"b": 3}]}))),
             ("spec.l.0", Some(json!(3)), Some(json!({"a": 1, "l": [3]}))),
-            ("spec.l.1", Some(json!(3)), None),
+            ("spec.l.1", Some(json!(3)), Some(json!({"a": 1, "l": [{"b": 2}, 3]}))),
+            ("spec.l.0", None, Some(json!({"a": 1, "l": []}))),
+            ("spec.l.2", Some(json!(3)), None),
             ("spec.x.y", Some(json!(3)), None),
             ("spec.a.y", None, None),
         ] {
@@ -101,6 +108,13 @@ mod tests {
             let edit = Edit { kind: String::new(), name: String::new(), field, value };
             assert_eq!(edit.apply(&manifest).ok().map(|it| to_json(&it)["spec"].clone()), expected, "{edit}");
         }
+    }
+
+    #[test]
+    fn a_copy_of_an_item_replaces_its_list() {
+        let [manifest, live] = ["l: [a]", "l: [a, b, defaulted]"].map(|it| object::yaml::parse(it.as_bytes()).unwrap());
+        let edit = Edit { kind: String::new(), name: String::new(), field: vec!["l".into(), "1".into()], value: None };
+        assert_eq!(edit.copy(&manifest, &live).unwrap(), manifest);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 
 use crate::edit::{Edit, to_json};
 use crate::scenario::Manifest;
-use crate::state::{flatten, items, text};
+use crate::state::{items, text};
 use fnv::FnvHasher;
 use regex::Regex;
 use serde_json::{Map, Value, json};
@@ -53,14 +53,15 @@ pub(crate) fn schema<'a>(sample: &Manifest, mut manifests: impl Iterator<Item = 
 
 /// Returns a change of each field of the spec, and a removal of each optional field that the sample has.
 ///
-/// Reports and replay files show the edits, so no edit repeats or varies a value for which `has_password` holds.
+/// Reports and replay files show the edits, so an edit repeats no value of the sample. It neither varies a value nor
+/// names a map key for which `is_confidential` holds.
 pub(crate) fn candidates(
     sample: &Manifest,
     schema: &Value,
     seed: u64,
-    has_password: &dyn Fn(&str) -> bool,
+    is_confidential: &dyn Fn(&str) -> bool,
 ) -> Vec<Candidate> {
-    let walk = Walk { seed, has_password };
+    let walk = Walk { seed, is_confidential };
     let root = to_json(&sample.object);
     let changes = walk.changes(&schema["properties"]["spec"], &root["spec"], &["spec".to_owned()]);
     let mut siblings = BTreeMap::<Vec<String>, u64>::new();
@@ -129,7 +130,7 @@ impl Change {
 
 struct Walk<'a> {
     seed: u64,
-    has_password: &'a dyn Fn(&str) -> bool,
+    is_confidential: &'a dyn Fn(&str) -> bool,
 }
 
 impl Walk<'_> {
@@ -145,7 +146,6 @@ impl Walk<'_> {
             reach: Reach::of(schema, current, name),
             edit: value.map(|value| (path.to_vec(), Some(value))),
         };
-        let effective = if current.is_null() { &schema["default"] } else { current };
         match type_of(schema, current) {
             "object" => {
                 let mut changes = self.members(schema, current, path);
@@ -155,13 +155,13 @@ impl Walk<'_> {
                 changes
             }
             "array" => {
-                let mut changes = vec![own(self.with_item(schema, effective, name))];
+                let mut changes = vec![Change { edit: self.with_item(schema, current, path), ..own(None) }];
                 if let Some(first) = items(current).first() {
                     changes.extend(self.changes(&schema["items"], first, &[path, &["0".to_owned()]].concat()));
                 }
                 changes
             }
-            _ => vec![own(self.scalar(schema, effective, name))],
+            _ => vec![own(self.scalar(schema, effective(schema, current), name))],
         }
     }
 
@@ -169,7 +169,7 @@ impl Walk<'_> {
     fn members(&self, schema: &Value, current: &Value, path: &[String]) -> Vec<Change> {
         let declared = schema["properties"].as_object().into_iter().flatten();
         let present = current.as_object().into_iter().flat_map(Map::keys);
-        let others = present.filter(|key| schema["properties"].get(key).is_none());
+        let others = present.filter(|key| schema["properties"].get(key).is_none() && !(self.is_confidential)(key));
         let mut changes = Vec::new();
         for (key, inner) in declared.chain(others.map(|key| (key, &schema["additionalProperties"]))) {
             let leaf = [path, std::slice::from_ref(key)].concat();
@@ -203,8 +203,7 @@ impl Walk<'_> {
     /// Returns the path and the value that add an entry to a map. They do not repeat the entries of the sample.
     fn with_entry(&self, schema: &Value, current: &Value, path: &[String]) -> Option<(Vec<String>, Option<Value>)> {
         let name = path.last().map_or("", String::as_str);
-        let effective = if current.is_null() { &schema["default"] } else { current };
-        let mut map = effective.as_object().cloned().unwrap_or_default();
+        let mut map = effective(schema, current).as_object().cloned().unwrap_or_default();
         let keys = if matches!(name, "limits" | "requests") { &["memory", "cpu"][..] } else { &[WORD] };
         let key = keys.iter().find(|key| !map.contains_key(**key))?;
         let value = self.smallest(&schema["additionalProperties"], key, 0)?;
@@ -218,19 +217,23 @@ impl Walk<'_> {
         Some((path.to_vec(), Some(map.into())))
     }
 
-    /// Returns a list with one more item, or else with one fewer. The items with a password are left out.
-    fn with_item(&self, schema: &Value, current: &Value, name: &str) -> Option<Value> {
-        let list = &Vec::from_iter(items(current).iter().filter(|item| !self.is_confidential(item)).cloned())[..];
+    /// Returns the path and the value that add an item to a list, or else remove its last one.
+    fn with_item(&self, schema: &Value, current: &Value, path: &[String]) -> Option<(Vec<String>, Option<Value>)> {
+        let name = path.last().map_or("", String::as_str);
+        let list = items(effective(schema, current));
         let item = match list.last() {
             Some(last) if !last.is_object() && !last.is_array() => self.scalar(&schema["items"], last, name),
             _ => self.item(&schema["items"], name),
         };
-        match item.filter(|item| !items(current).contains(item) && is_at_most(list.len() + 1, &schema["maxItems"])) {
-            Some(item) => Some([list, &[item]].concat().into()),
-            None => {
-                list.split_last().filter(|(_, rest)| is_at_least(rest.len(), &schema["minItems"])).map(|it| it.1.into())
-            }
+        let item = item.filter(|item| !list.contains(item) && is_at_most(list.len() + 1, &schema["maxItems"]));
+        let index = match item {
+            Some(_) => list.len(),
+            None => list.len().checked_sub(1).filter(|rest| is_at_least(*rest, &schema["minItems"]))?,
+        };
+        if current.is_null() {
+            return Some((path.to_vec(), Some(list[..index].iter().cloned().chain(item).collect())));
         }
+        Some(([path, &[index.to_string()]].concat(), item))
     }
 
     /// Returns a new item of a list. An object gets its name or key, without which an operator would skip or reject it.
@@ -270,7 +273,8 @@ impl Walk<'_> {
             let others = members.iter().filter(|it| *it != current && !it.is_null());
             return others.min_by_key(|it| self.random(&format!("{name} {it}"))).cloned();
         }
-        let origin = if self.is_confidential(current) { &Value::Null } else { current };
+        let shown = current.as_str().map_or_else(|| current.to_string(), str::to_owned);
+        let origin = if (self.is_confidential)(&shown) { &Value::Null } else { current };
         let value = match type_of(schema, current) {
             "boolean" => Some((current != true).into()),
             "integer" | "number" => number(schema, origin, name),
@@ -278,14 +282,6 @@ impl Walk<'_> {
             _ => None,
         };
         value.filter(|value| value != current)
-    }
-
-    /// Returns whether any scalar in a value has a password.
-    fn is_confidential(&self, value: &Value) -> bool {
-        flatten(value, |_| false).values().any(|scalar| match scalar {
-            Value::String(text) => (self.has_password)(text),
-            other => (self.has_password)(&other.to_string()),
-        })
     }
 
     /// Hashes a text with the seed. The result is the same on every platform and in every release.
@@ -296,6 +292,11 @@ impl Walk<'_> {
         // The high bits of FNV-1a are better mixed.
         hasher.finish() >> 16
     }
+}
+
+/// Returns the value of a field in the sample, or else its default.
+fn effective<'a>(schema: &'a Value, current: &'a Value) -> &'a Value {
+    if current.is_null() { &schema["default"] } else { current }
 }
 
 /// Returns the type of a field. Where the schema leaves it open, the sample decides.
@@ -390,8 +391,9 @@ mod tests {
             ("syncPeriod: {type: string}", "{}", r#"with spec.syncPeriod="90s""#),
             ("a: {x-kubernetes-int-or-string: true, pattern: '^[0-9]+Gi$'}", "{}", r#"with spec.a="2Gi""#),
             ("a: {type: string, pattern: '^[A-Z]$'}", "{}", "none"),
-            ("r: {type: array, items: {type: integer}}", "{r: [1]}", "with spec.r=[1,2]; with spec.r.0=2"),
-            ("r: {type: array, maxItems: 1, items: {type: integer}}", "{r: [1]}", "with spec.r=[]; with spec.r.0=2"),
+            ("r: {type: array, items: {type: integer}}", "{r: [1]}", "with spec.r.1=2; with spec.r.0=2"),
+            ("r: {type: array, maxItems: 1, items: {type: integer}}", "{r: [1]}", "without spec.r.0; with spec.r.0=2"),
+            ("a: {type: array, default: [1], items: {type: integer}}", "{}", "with spec.a=[1,2]"),
             (
                 "a: {type: array, items: {type: object, properties: {name: {type: string}, b: {type: string}}}}",
                 "{}",
@@ -425,7 +427,12 @@ mod tests {
             (
                 "r: {type: array, items: {type: string}}",
                 "{r: [a1, pw73619284]}",
-                r#"with spec.r=["a1","a2"]; with spec.r.0="a2""#,
+                r#"with spec.r.2="explore"; with spec.r.0="a2""#,
+            ),
+            (
+                "r: {type: object, additionalProperties: {type: integer}}",
+                "{r: {pw73619284: 1}}",
+                "with spec.r.explore=2",
             ),
         ] {
             let edits = generate(properties, spec, 0).into_iter().flat_map(|candidate| candidate.edit);

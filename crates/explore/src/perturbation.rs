@@ -1,6 +1,6 @@
 //! The faults that are injected into a run.
 
-use crate::state::Id;
+use crate::state::{Id, Passwords};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -120,6 +120,30 @@ impl Fault {
 impl Perturbation {
     pub fn last_step(&self) -> usize {
         self.step.saturating_add(self.early_step.into())
+    }
+
+    /// Returns it as a replay file has it, without passwords in the name of its object.
+    pub fn masked(&self, passwords: &Passwords) -> Perturbation {
+        let mut masked = self.clone();
+        let object = match &mut masked.fault {
+            Fault::Crash { write: point }
+            | Fault::LostResponse { write: point }
+            | Fault::InternalError { write: point }
+            | Fault::Delay { write: point }
+            | Fault::Conflict { write: point }
+            | Fault::FailedRead { read: point } => point.object.as_mut(),
+            Fault::StaleRestart { before, .. } => before.as_mut().and_then(|point| point.object.as_mut()),
+            Fault::DeletedChild { object, .. } => Some(object),
+            Fault::Downtime {}
+            | Fault::LateWatch { .. }
+            | Fault::ExpiredWatch { .. }
+            | Fault::Restart {}
+            | Fault::Upgrade {} => None,
+        };
+        if let Some(object) = object {
+            *object = passwords.mask(object);
+        }
+        masked
     }
 }
 

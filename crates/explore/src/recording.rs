@@ -1,6 +1,6 @@
 //! The result of a run.
 
-use crate::rig::{Activity, Credentials, Line, Rejection, Unserved};
+use crate::rig::{Activity, Line, Rejection, Unserved};
 use crate::state::{Checkpoint, Id, Symptom};
 use confidential::Redactor;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,6 @@ pub(crate) struct Recording {
     /// Why the webhooks of an undisturbed run were not served. Those that ignore failures hide that.
     pub unserved_webhooks: Option<Unserved>,
     pub secrets: Redactor,
-    pub credentials: Credentials,
     pub symptoms: Vec<Symptom>,
     /// The rejected requests of the operator that it never made up for.
     pub unresolved: BTreeSet<Rejection>,

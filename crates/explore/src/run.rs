@@ -206,7 +206,7 @@ impl Runner<'_> {
             }
             let unresolved = state.rejections.unresolved(self.rules.strictness);
             let is_declared = |id: &Id| self.setup.iter().chain(actions).any(|action| action.declares(id));
-            self.passwords.lock().0.extend(state.journal.passwords_in_names(is_declared).0);
+            self.passwords.lock().0.extend(state.journal.passwords_in_names(&run.activities, is_declared).0);
             let mut history = state.journal.history();
             history.iter_mut().for_each(|line| line.text = mask_paths(&state.journal.secrets, &line.text));
             Ok(Recording {
@@ -219,7 +219,6 @@ impl Runner<'_> {
                 is_injected,
                 unserved_webhooks,
                 secrets: std::mem::take(&mut state.journal.secrets),
-                credentials: std::mem::take(&mut state.journal.credentials),
                 symptoms,
                 tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,
                 unresolved,

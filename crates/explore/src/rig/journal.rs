@@ -46,7 +46,7 @@ pub(crate) struct Journal {
     pub locks: BTreeSet<Key>,
     /// The values of the Secrets, which other objects may copy.
     pub secrets: Redactor,
-    pub credentials: secrets::Credentials,
+    credentials: secrets::Credentials,
     pub monitor: Monitor,
     /// The steps, faults and failed writes.
     remarks: Vec<(Revision, Line)>,
@@ -312,15 +312,18 @@ impl Journal {
         lines.into_iter().map(|(_, line)| line).collect()
     }
 
-    /// Returns the passwords that occur in the names of the objects which clients have written, or have tried to write.
-    pub fn passwords_in_names(&self, is_declared: impl Fn(&Id) -> bool) -> Passwords {
+    /// Returns the passwords that occur in the names of the objects which clients have written or have tried to write, and
+    /// in those that the operator has requested during some `activities`.
+    pub fn passwords_in_names(&self, activities: &[Activity], is_declared: impl Fn(&Id) -> bool) -> Passwords {
         let written = self.commits.iter().filter(|commit| commit.request.is_some()).map(|commit| &commit.id);
         let failed = self.remarks.iter().filter_map(|(_, line)| match &line.topic {
             Topic::Failure(id) => Some(id),
             _ => None,
         });
         let ids = BTreeSet::from_iter(written.chain(failed));
-        let names = String::from_iter(ids.iter().flat_map(|id| [&id.name, "\n"]));
+        let reads = activities.iter().flat_map(|activity| activity.reads.keys());
+        let read = reads.filter_map(|read| read.object.as_deref()?.rsplit('/').next());
+        let names = String::from_iter(ids.iter().map(|id| id.name.as_str()).chain(read).flat_map(|name| [name, "\n"]));
         let declared = String::from_iter(ids.iter().filter(|id| is_declared(id)).flat_map(|id| [&id.name, "\n"]));
         self.credentials.found_in(&self.secrets, &names, &declared)
     }

@@ -21,6 +21,5 @@ pub(crate) use log::{LogWatch, ReconcilerError};
 pub(crate) use process::{Load, Process, has_lost_election, last_lines};
 pub(crate) use products::Products;
 pub(crate) use rejections::Rejection;
-pub(crate) use secrets::Credentials;
 pub(crate) use user::{StepError, User, delete, perform};
 pub(crate) use webhooks::{Calls, Certificate, Endpoint, Unserved, remove_ca_bundles};

@@ -58,7 +58,7 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
 
 /// The whole values of Secrets that the name of an object must not reveal, in the lowercase that a name requires.
 #[derive(Debug, Default)]
-pub(crate) struct Credentials {
+pub(super) struct Credentials {
     /// The values under keys such as `password`.
     by_key: BTreeSet<String>,
     /// The values that look like passwords.
@@ -90,14 +90,6 @@ impl Credentials {
         found.extend(self.by_key.union(&self.by_appearance).filter(|value| names.contains(*value)).cloned());
         found.retain(|value| !declared.contains(value) || self.by_key.contains(value) && is_unlike_name(value));
         Passwords(found)
-    }
-
-    /// Returns whether a text contains a password, including one that `secrets` has found within a longer value.
-    pub fn occur_in(&self, secrets: &Redactor, text: &str) -> bool {
-        let has_password = |form: &str| !self.found_in(secrets, form, "").0.is_empty();
-        has_password(text)
-            || has_password(&text.to_lowercase())
-            || named_passwords(text).any(|password| !secrets.found_in(&password.into()).is_empty())
     }
 }
 
@@ -151,25 +143,6 @@ mod tests {
             let mut credentials = Credentials::default();
             credentials.note(&secret);
             assert_eq!(["", name].map(|declared| credentials.found_in(&secrets, name, declared).mask(name)), expected);
-        }
-    }
-
-    #[test]
-    fn a_text_has_a_password_by_its_key_appearance_or_position() {
-        for (key, value, expected) in [
-            ("password", "Swordfish", true),
-            ("a", "Zq8kLm3vXw91", true),
-            ("url", "pg://app:correct-horse@db:5432", true),
-            ("version", "15.4.1", false),
-            ("database", "orders", false),
-        ] {
-            let secret = serde_json::json!({"kind": "Secret", "data": {key: STANDARD.encode(value)}});
-            let mut secrets = Redactor::default();
-            note(&mut secrets, &secret);
-            let mut credentials = Credentials::default();
-            credentials.note(&secret);
-            assert_eq!(credentials.occur_in(&secrets, value), expected, "{value}");
-            assert!(!credentials.occur_in(&secrets, "pg://app:Other0ne@db"));
         }
     }
 

@@ -105,7 +105,8 @@ impl History<'_> {
     fn cases(&self) -> Vec<Case> {
         let actions = &self.given.sequence.actions;
         let runs = self.given.runs.read_recursive();
-        let has_password = |text: &str| runs.iter().any(|run| run.credentials.occur_in(&run.secrets, text));
+        let secrets = reference::secrets(&runs);
+        let is_confidential = |text: &str| !secrets.found_in(&text.into()).is_empty();
         let mut cases = Vec::new();
         for (index, action) in actions.iter().enumerate().filter(|(_, it)| matches!(it.step, Step::Apply(_))) {
             for manifest in &action.manifests {
@@ -119,7 +120,7 @@ impl History<'_> {
                         .warn(format!("{} was not edited, because a command changes objects before it", manifest.id));
                     continue;
                 }
-                let candidates = generate::candidates(manifest, &schema, self.search.checks.seed, &has_password);
+                let candidates = generate::candidates(manifest, &schema, self.search.checks.seed, &is_confidential);
                 cases.extend(candidates.into_iter().map(|candidate| Case { sample: index, candidate }));
             }
         }

@@ -464,8 +464,14 @@ impl Search<'_> {
                 (report.planned, report.tested) = (1, 1);
                 return Ok(());
             };
-            self.perturb_each(&[(reference, recorded.clone())])?;
-            self.repeat_restart(reference, recorded)?;
+            // A name with a masked password stands for each one that looks the same.
+            let is_recorded = |it: &Perturbation| it.masked(&self.runner.passwords.lock()) == *recorded;
+            let mut cases = Vec::from_iter(planned.iter().filter(|(_, it)| is_recorded(it)).cloned());
+            if cases.is_empty() {
+                cases.push((reference, recorded.clone()));
+            }
+            self.perturb_each(&cases)?;
+            cases.iter().try_for_each(|(_, case)| self.repeat_restart(reference, case))?;
             if !self.outcome.lock().report.findings.is_empty() {
                 return Ok(());
             }
@@ -477,7 +483,8 @@ impl Search<'_> {
             let class = |it: &Perturbation| (it.step, it.early_step, discriminant(&it.fault));
             let has_similar = planned.iter().any(|(_, it)| class(it) == class(recorded));
             planned.retain(|(_, it)| {
-                it != recorded && if has_similar { class(it) == class(recorded) } else { it.step == recorded.step }
+                cases.iter().all(|(_, case)| case != it)
+                    && if has_similar { class(it) == class(recorded) } else { it.step == recorded.step }
             });
         }
         if !matches!(self.options.scope, Scope::Replay(_)) {
