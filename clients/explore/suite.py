@@ -356,11 +356,11 @@ def test_an_edit_that_adds_an_object_gets_stale_restarts_although_another_comes_
     expect(" ".join(finding["history"]), "with spec.replicas=2", "older view")
 
 
-def explore_project(work: Path, code: int, samples: dict[str, str], *arguments: str) -> subprocess.CompletedProcess[str]:
-    """Explores a project whose default kustomization leaves out the CRD."""
+def explore_project(work: Path, code: int, samples: dict[str, str], *arguments: str, **tools: str) -> subprocess.CompletedProcess[str]:
+    """Explores a project whose default kustomization leaves out the CRD. Each of `tools` is a shell script."""
     files = {
         "PROJECT": 'version: "3"',
-        "bin/kustomize": '#!/bin/sh\ncat "$2/built.yaml"',
+        "main.go": "package main",
         "config/default/kustomization.yaml": "namePrefix: db-",
         "config/default/built.yaml": (HERE / "deployed.yaml").read_text(),
         "config/crd/kustomization.yaml": "namePrefix: db-",
@@ -370,9 +370,13 @@ def explore_project(work: Path, code: int, samples: dict[str, str], *arguments: 
     for name, text in (files | {f"config/samples/{name}": text for name, text in samples.items()}).items():
         (work / name).parent.mkdir(parents=True, exist_ok=True)
         (work / name).write_text(text)
-    (work / "bin/kustomize").chmod(0o755)
+    (work / "bin").mkdir(exist_ok=True)
+    for name, script in ({"kustomize": 'cat "$2/built.yaml"'} | tools).items():
+        (work / "bin" / name).write_text(f"#!/bin/sh\n{script}")
+        (work / "bin" / name).chmod(0o755)
+    variables = os.environ | {"PATH": f"{work}/bin:{os.environ['PATH']}"}
     command = [*EXPLORE[:2], "--settle=1s", "--patience=2s", "--jobs=3", *arguments]
-    result = subprocess.run(command, cwd=work, capture_output=True, text=True, check=False)
+    result = subprocess.run(command, cwd=work, env=variables, capture_output=True, text=True, check=False)
     assert result.returncode == code, result
     return result
 
@@ -856,6 +860,16 @@ def test_the_time_limit_ends_a_setup_that_waits_for_a_webhook(work: Path) -> Non
 def test_a_time_limit_that_ends_before_any_run_is_named(work: Path) -> None:
     expect(explore(work, 2, "--operator=./settings.py", "--time=1ns", "small.yaml").stderr, "--time ended before the first run")
     expect(explore_project(work, 2, {}, "--operator=true", "--time=1ns").stderr, "--time ended during the build of the project")
+
+
+def test_the_time_limit_ends_a_build_with_its_processes(work: Path) -> None:
+    os.mkfifo(work / "pipe")
+    for tool in ["kustomize", "go"]:
+        # The reader ends when the last process of the build has exited.
+        with subprocess.Popen(["timeout", "300", "cat", work / "pipe"], stdout=subprocess.DEVNULL) as reader:
+            result = explore_project(work, 2, {}, "--time=5s", **{tool: "sleep 900 >pipe & wait"})
+            expect(result.stderr, "--time ended during the build of the project")
+            assert reader.wait() == 0, tool
 
 
 def test_only_the_text_omits_hints(work: Path) -> None:

@@ -40,7 +40,7 @@ pub enum Error {
 )]
 pub(crate) struct LostElection;
 
-/// The deadline of the exploration has ended a run.
+/// The deadline of the exploration has ended a build or a run.
 #[derive(Debug, thiserror::Error)]
 #[error("--time is over")]
 pub(crate) struct OutOfTime;

@@ -5,12 +5,13 @@
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
 //! `shortcoming`, `evidence`, `priority`, `plan`, `run`, `recording`, `pool`, `judgement`, `custody`, `rig`,
-//! `invariant`, `inputs`, `workloads`, `generate`, `perturbation`, `scenario`, `tool`, `edit`, [`traces`] and [`state`]; any of them may
-//! read the settings in `checks`.
+//! `invariant`, `inputs`, `workloads`, `generate`, `perturbation`, `scenario`, `tool`, `deadline`, `edit`, [`traces`]
+//! and [`state`]; any of them may read the settings in `checks`.
 //! This crate is internal.
 
 mod checks;
 mod custody;
+mod deadline;
 mod edit;
 mod error;
 mod evidence;

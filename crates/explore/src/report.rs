@@ -230,7 +230,7 @@ pub(crate) fn unusable(run: &Recording, runner: &Runner<'_>) -> Error {
     );
     causes.extend(missing_crds(run).map(|cause| format!("\nAlso, {cause}.")));
     reason.insert_str(reason.find(".\n").map_or(reason.len(), |end| end + 1), &causes);
-    if runner.checks.uses_samples(runner.scenario) && run.symptoms.iter().all(Symptom::is_rejected_step) {
+    if runner.checks.uses_samples(&runner.scenario) && run.symptoms.iter().all(Symptom::is_rejected_step) {
         reason += "\nIf the samples are outdated or only placeholders, fix them, or pass your own manifests as steps.";
     }
     let lines = without_stack_frames(last_lines(&run.log(), usize::MAX));
@@ -255,7 +255,7 @@ pub(crate) fn list(requests: &BTreeSet<Rejection>) -> Option<String> {
 /// Returns the flags and edits that may let some rejected requests succeed, each after a semicolon.
 pub(crate) fn remedies(requests: &BTreeSet<Rejection>, runner: &Runner<'_>) -> String {
     let remedy = |request: &Rejection| {
-        if request.status == StatusCode::FORBIDDEN && service_account(runner.scenario).is_some() {
+        if request.status == StatusCode::FORBIDDEN && service_account(&runner.scenario).is_some() {
             Some("add any missing permission to the operator's role, or pass --service-account none to grant all")
         } else if request.needs_container() && !runner.checks.pending_pods {
             Some(PODS)

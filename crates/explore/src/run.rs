@@ -4,7 +4,8 @@
 //! so a loaded machine makes a run slower without changing its result.
 
 use crate::checks::Strictness;
-use crate::error::{LostElection, OutOfTime};
+use crate::deadline::Deadline;
+use crate::error::LostElection;
 use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
 use crate::perturbation::{Fault, Perturbation};
@@ -24,8 +25,8 @@ use std::ffi::OsString;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 const TICK: Duration = Duration::from_millis(40);
 /// How long the expected state must last in a step without a fault.
@@ -42,7 +43,7 @@ const ELECTIONS: usize = 3;
 /// The state that the runs of an exploration share.
 pub(crate) struct Runner<'a> {
     pub environment: &'a Environment,
-    pub scenario: &'a Scenario,
+    pub scenario: Scenario,
     pub checks: &'a Checks,
     pub setup: Vec<Action>,
     /// Has the literals of all the user's steps, so that runs of different steps can be compared.
@@ -53,9 +54,7 @@ pub(crate) struct Runner<'a> {
     pub variables: Vec<(String, OsString)>,
     pub products: rig::Products,
     pub invariants: Arc<[Invariant]>,
-    pub is_interrupted: &'a AtomicBool,
-    /// The time at which every run ends, if there is one.
-    pub deadline: Mutex<Option<Instant>>,
+    pub deadline: Deadline<'a>,
     pub runs: AtomicUsize,
     pub meter: Meter,
     /// The passwords in the names of any run's objects. The search needs those names, so only its result is masked.
@@ -104,21 +103,10 @@ impl Runner<'_> {
         self.record(actions, guide, None, Hold { step, time: self.scenario.timing.patience })
     }
 
-    /// Fails if the exploration has to end.
-    fn check_end(&self) -> Result<(), Error> {
-        if self.is_interrupted.load(Ordering::Relaxed) {
-            Err(Error::Interrupted)
-        } else if self.deadline.lock().is_some_and(|deadline| Instant::now() >= deadline) {
-            Err(Error::Rig(OutOfTime.into()))
-        } else {
-            Ok(())
-        }
-    }
-
     /// Waits until the exploration has to end, and returns the reason.
     async fn end(&self) -> Error {
         loop {
-            if let Err(reason) = self.check_end() {
+            if let Err(reason) = self.deadline.check() {
                 return reason;
             }
             tokio::time::sleep(TICK).await;
@@ -145,7 +133,7 @@ impl Runner<'_> {
         trial: Option<Trial<'_>>,
         hold: Hold,
     ) -> Result<Recording, Error> {
-        self.check_end()?;
+        self.deadline.check()?;
         let _running = self.meter.start();
         let directory = tempfile::tempdir_in(&self.environment.directory)?;
         let number = self.runs.fetch_add(1, Ordering::Relaxed);
@@ -155,7 +143,7 @@ impl Runner<'_> {
             let endpoint = endpoint.transpose().map_err(Error::Rig)?;
             let routing = endpoint.as_ref().map(Endpoint::routing).unwrap_or_default();
             let rules = self.rules.clone().with_literals(&inputs::text(actions));
-            let template = Template { environment: self.environment, scenario: self.scenario, checks: self.checks };
+            let template = Template { environment: self.environment, scenario: &self.scenario, checks: self.checks };
             let cluster = Cluster::start(template, rules, monitor, routing, directory.path(), number)
                 .await
                 .map_err(Error::Rig)?;

@@ -1,5 +1,6 @@
 //! The user's actions, and the sequences that are derived from them.
 
+use crate::deadline::Deadline;
 use crate::edit::Edit;
 use crate::state::{Id, Ignore};
 use crate::{Error, tool};
@@ -164,10 +165,10 @@ impl Manifest {
 }
 
 impl Action {
-    pub fn load(step: Step) -> Result<Action, Error> {
+    pub fn load(step: Step, deadline: &Deadline<'_>) -> Result<Action, Error> {
         let mut manifests = Vec::new();
         if let Step::Apply(path) | Step::Delete(path) = &step {
-            read(path, &mut manifests)?;
+            read(path, &mut manifests, deadline)?;
             if manifests.is_empty() {
                 return Err(Error::input(path, "it has no manifests"));
             }
@@ -223,7 +224,7 @@ impl fmt::Display for Action {
 }
 
 /// Reads a file or a directory. A kustomization is built, unless it only lists local resources.
-fn read(path: &Path, manifests: &mut Vec<Manifest>) -> Result<(), Error> {
+fn read(path: &Path, manifests: &mut Vec<Manifest>, deadline: &Deadline<'_>) -> Result<(), Error> {
     const MAX_PATH: usize = 1000;
     if path.as_os_str().len() > MAX_PATH {
         return Err(Error::input(path, "the directory includes itself"));
@@ -231,9 +232,9 @@ fn read(path: &Path, manifests: &mut Vec<Manifest>) -> Result<(), Error> {
     let bytes = if !path.is_dir() {
         std::fs::read(path).map_err(|error| Error::input(path, error))?
     } else if let Some(entries) = entries(path)? {
-        return entries.iter().try_for_each(|entry| read(entry, manifests));
+        return entries.iter().try_for_each(|entry| read(entry, manifests, deadline));
     } else {
-        tool::kustomize(path)?
+        tool::kustomize(path, deadline)?
     };
     manifests.extend(parse(path, &bytes)?);
     Ok(())
@@ -417,7 +418,7 @@ mod tests {
     fn load(files: &[(&str, &str)]) -> Result<Action, Error> {
         let directory = tempfile::tempdir().unwrap();
         files.iter().for_each(|(name, text)| std::fs::write(directory.path().join(name), text).unwrap());
-        Action::load(Step::Apply(directory.path().to_owned()))
+        Action::load(Step::Apply(directory.path().to_owned()), &Deadline::new(None, &false.into()))
     }
 
     #[test]

@@ -3,11 +3,13 @@
 use super::container::Container;
 use super::overlay::Overlay;
 use crate::Error;
+use crate::deadline::Deadline;
 use crate::error::Cause;
 use crate::tool;
 use regex::Regex;
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,13 +20,22 @@ const MAIN_FILES: [&str; 4] = ["cmd/main.go", "main.go", "cmd/manager/main.go", 
 const OWN_FILES: &str = "{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}";
 
 /// Builds the manager in `directory`, and returns the shell command that runs it.
-pub(super) fn build(container: &mut Container, directory: &Path) -> Result<String, Error> {
+pub(super) fn build(container: &mut Container, directory: &Path, deadline: &Deadline<'_>) -> Result<String, Error> {
     let main = main_file().ok_or(Error::Expected(
         "cmd/main.go, main.go or a single cmd/*/main.go in the project; for another layout or language, pass --operator",
     ))?;
     let source = fs::read_to_string(&main).map_err(|error| Error::input(&main, error))?;
     let package = Path::new(".").join(main.parent().unwrap_or(&main));
-    let binary = compile(&package, container, directory).map_err(Error::Setup)?;
+    let go = |arguments: &[&OsStr]| {
+        let mut command = Command::new("go");
+        // A build that is killed cannot remove its temporary files.
+        command.args(arguments).arg(&package).env("GOTMPDIR", directory);
+        tool::output(&mut command, deadline)?.map_err(|error| Error::Setup(error.into()))
+    };
+    let sources = go(&["list", "-deps", "-f", OWN_FILES].map(OsStr::new))?;
+    let overlay = write_overlay(sources, container, directory).map_err(Error::Setup)?;
+    let binary = directory.join("manager");
+    go(&["build".as_ref(), "-o".as_ref(), binary.as_ref(), "-overlay".as_ref(), overlay.as_ref()])?;
     let flags = flags(container, &source).map_err(Error::Setup)?;
     Ok(format!("exec {}{flags}", quoted(&binary.to_string_lossy())))
 }
@@ -41,12 +52,11 @@ fn only_manager(mut files: Vec<PathBuf>) -> Option<PathBuf> {
     <[PathBuf; 1]>::try_from(files).ok().map(|[file]| file)
 }
 
-/// Builds a package with an overlay, which changes no file of the project.
-fn compile(package: &Path, container: &Container, directory: &Path) -> Result<PathBuf, Cause> {
-    let listed = tool::output(Command::new("go").args(["list", "-deps", "-f", OWN_FILES]).arg(package))?;
+/// Writes the overlay for a list of source files, and returns its index. It changes no file of the project.
+fn write_overlay(sources: Vec<u8>, container: &Container, directory: &Path) -> Result<PathBuf, Cause> {
     let mut overlay = Overlay::new(&container.files)?;
     let mut replacements = serde_json::Map::new();
-    for path in String::from_utf8(listed)?.lines().filter(|line| !line.is_empty()) {
+    for path in String::from_utf8(sources)?.lines().filter(|line| !line.is_empty()) {
         if let Some(adapted) = overlay.adapt(&fs::read_to_string(path)?) {
             let copy = directory.join(format!("overlay-{}.go", replacements.len()));
             fs::write(&copy, adapted)?;
@@ -55,9 +65,7 @@ fn compile(package: &Path, container: &Container, directory: &Path) -> Result<Pa
     }
     let index = directory.join("overlay.json");
     fs::write(&index, json!({"Replace": replacements}).to_string())?;
-    let binary = directory.join("manager");
-    tool::output(Command::new("go").args(["build", "-o"]).arg(&binary).arg("-overlay").arg(index).arg(package))?;
-    Ok(binary)
+    Ok(index)
 }
 
 /// Returns the arguments of the manager's container, adjusted so that several copies can run on this machine.

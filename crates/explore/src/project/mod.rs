@@ -5,6 +5,7 @@ mod crds;
 mod manager;
 mod overlay;
 
+use crate::deadline::Deadline;
 use crate::rig::{Certificate, Products};
 use crate::scenario::{self, Action, Manifest};
 use crate::state::Id;
@@ -55,7 +56,7 @@ pub(crate) struct Launch {
 }
 
 /// Returns a step for each sample of the project that can be read, and the errors of the others.
-pub(crate) fn samples() -> Result<(Vec<Action>, Vec<Error>), Error> {
+pub(crate) fn samples(deadline: &Deadline<'_>) -> Result<(Vec<Action>, Vec<Error>), Error> {
     let directory = Path::new(SAMPLES);
     let unusable = |cause: String| Error::input(directory, format!("{cause}; pass your own manifests as steps"));
     if !directory.is_dir() {
@@ -63,9 +64,10 @@ pub(crate) fn samples() -> Result<(Vec<Action>, Vec<Error>), Error> {
     }
     let (mut actions, mut errors) = (Vec::new(), Vec::new());
     for path in scenario::entries(directory)?.unwrap_or_else(|| vec![directory.to_owned()]) {
-        match Action::load(Step::Apply(path)) {
+        match Action::load(Step::Apply(path), deadline) {
             Ok(action) => actions.push(action),
-            Err(error) => errors.push(error),
+            Err(error @ Error::Input(..)) => errors.push(error),
+            Err(error) => return Err(error),
         }
     }
     if actions.is_empty() {
@@ -128,11 +130,11 @@ fn declared_groups(project: &Value) -> impl Iterator<Item = String> {
 
 impl Project {
     /// Builds the kustomizations. `others` are the manifests of the steps and of the user's setup.
-    pub fn open(others: &[&Manifest]) -> Result<Project, Error> {
+    pub fn open(others: &[&Manifest], deadline: &Deadline<'_>) -> Result<Project, Error> {
         let build = |directory: &str| {
             let path = Path::new(directory);
             match scenario::kustomization(path) {
-                Some(_) => scenario::parse(path, &tool::kustomize(path)?),
+                Some(_) => scenario::parse(path, &tool::kustomize(path, deadline)?),
                 None => Ok(Vec::new()),
             }
         };
@@ -199,11 +201,13 @@ impl Project {
         setup: &[Action],
         certificate: &Certificate,
         directory: &Path,
+        deadline: &Deadline<'_>,
     ) -> Result<Launch, Error> {
         let manifests: Vec<&Manifest> = setup.iter().flat_map(|action| &action.manifests).collect();
         let mut container = Container::new(&self.deployment, &manifests, certificate, &directory.join("container"));
         container.files.write()?;
-        let command = if command.is_empty() { manager::build(&mut container, directory)? } else { command.to_owned() };
+        let command =
+            if command.is_empty() { manager::build(&mut container, directory, deadline)? } else { command.to_owned() };
         Ok(Launch {
             command,
             namespace: container.variables.get(WATCHED).and_then(|list| other_namespace(list)),

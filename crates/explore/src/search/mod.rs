@@ -6,6 +6,7 @@ mod limits;
 mod tolerated;
 
 use crate::checks::Strictness;
+use crate::deadline::Deadline;
 use crate::evidence::{is_setback, never_ready};
 use crate::inputs;
 use crate::invariant::Invariant;
@@ -87,15 +88,36 @@ pub fn investigate(
     options: &Options<'_>,
     parallelism: Parallelism,
 ) -> Result<Outcome, Error> {
+    match prepare(environment, scenario, checks, options, parallelism) {
+        Ok((search, given)) => search.run(given),
+        Err(error) if error.is_out_of_time() => {
+            let mut outcome = Outcome { has_ended_early: true, ..Outcome::default() };
+            outcome.doubt(out_of_time(checks, 0), &checks.accept);
+            Ok(outcome)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Reads the manifests and builds the project. Returns the search, and the steps with which it starts.
+fn prepare<'a>(
+    environment: &'a Environment,
+    scenario: &'a Scenario,
+    checks: &'a Checks,
+    options: &'a Options<'a>,
+    parallelism: Parallelism,
+) -> Result<(Search<'a>, Sequence), Error> {
     let started = Instant::now();
+    let deadline = Deadline::new(started.checked_add(options.time), options.is_interrupted);
+    let load = |step| Action::load(step, &deadline);
     let invariants = checks.invariants.iter().map(|text| Invariant::compile(text)).collect::<Result<_, _>>()?;
     if checks.project {
         project::check()?;
     }
     let (mut actions, unreadable) = if checks.uses_samples(scenario) {
-        project::samples()?
+        project::samples(&deadline)?
     } else {
-        (scenario.steps.iter().cloned().map(Action::load).collect::<Result<_, _>>()?, Vec::new())
+        (scenario.steps.iter().cloned().map(load).collect::<Result<_, _>>()?, Vec::new())
     };
     if checks.project {
         actions.iter_mut().for_each(Action::remove_nulls);
@@ -103,8 +125,7 @@ pub fn investigate(
     if let Scope::Replay(replay) = options.scope {
         replay.edit(&mut actions)?;
     }
-    let mut setup: Vec<Action> =
-        scenario.setup.iter().cloned().map(Step::Apply).map(Action::load).collect::<Result<_, _>>()?;
+    let mut setup: Vec<Action> = scenario.setup.iter().cloned().map(Step::Apply).map(load).collect::<Result<_, _>>()?;
     let mut outcome = Outcome::default();
     if checks.seed != 0 && checks.edits == 0 {
         outcome.report.warnings.insert("--seed has no effect without generated edits".to_owned());
@@ -113,7 +134,7 @@ pub fn investigate(
         outcome.doubt(left_out(&error), &checks.accept);
     }
     let own: Vec<_> = setup.iter().chain(&actions).flat_map(|action| &action.manifests).collect();
-    let project = checks.project.then(|| Project::open(&own)).transpose()?;
+    let project = checks.project.then(|| Project::open(&own, &deadline)).transpose()?;
     // The user's setup comes first, because it may have the CRDs that the project's objects need.
     setup.extend(project.as_ref().map(|project| project.setup.clone()));
     let products = project.as_ref().map(|project| project.products(&setup, &actions)).unwrap_or_default();
@@ -125,7 +146,7 @@ pub fn investigate(
     if let Some(certificate) = &certificate {
         remove_ca_bundles(&mut setup);
         if let Some(project) = project {
-            let launch = project.launch(&scenario.operator, &setup, certificate, &environment.directory)?;
+            let launch = project.launch(&scenario.operator, &setup, certificate, &environment.directory, &deadline)?;
             completed.operator = launch.command;
             completed.service_account.get_or_insert(launch.service_account);
             variables = launch.variables;
@@ -152,15 +173,14 @@ pub fn investigate(
     let runner = Runner {
         rules: rules.with_literals(&inputs::text(&setup)).with_literals(&inputs::text(&actions)),
         environment,
-        scenario: &completed,
+        scenario: completed,
         checks,
         setup,
         certificate,
         variables,
         products,
         invariants,
-        is_interrupted: options.is_interrupted,
-        deadline: Mutex::new(started.checked_add(options.time)),
+        deadline,
         runs: AtomicUsize::new(0),
         meter: Meter::default(),
         passwords: Mutex::default(),
@@ -184,7 +204,17 @@ pub fn investigate(
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
     };
-    search.run(Sequence::new(actions, 0))
+    Ok((search, Sequence::new(actions, 0)))
+}
+
+/// Returns the doubt about an exploration whose time has ended after some runs, and before any perturbation.
+fn out_of_time(checks: &Checks, runs: usize) -> Doubt {
+    let cause = match runs {
+        0 if checks.project => "--time ended during the build of the project",
+        0 => "--time ended before the first run",
+        _ => "the undisturbed runs did not finish",
+    };
+    Doubt { limit: None, message: format!("no perturbation was tested, because {cause}; raise --time") }
 }
 
 /// Returns the doubt about a sample that cannot be used.
@@ -233,12 +263,8 @@ impl Search<'_> {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
             Err(error) if error.is_out_of_time() => {
-                let cause = match self.runner.runs.load(Ordering::Relaxed) {
-                    0 if self.checks.project => "--time ended during the build of the project",
-                    0 => "--time ended before the first run",
-                    _ => "the undisturbed runs did not finish",
-                };
-                self.doubt(None, format!("no perturbation was tested, because {cause}; raise --time"));
+                let doubt = out_of_time(self.checks, self.runner.runs.load(Ordering::Relaxed));
+                self.outcome.lock().doubt(doubt, &self.checks.accept);
             }
             Err(error) if error.is_lost_election() => self.doubt(None, error.to_string()),
             Err(error) => return Err(error),
@@ -515,7 +541,7 @@ impl Search<'_> {
             Strictness::Strict => time - time / 6,
             // Version 0.4.0 finishes each perturbation that starts in time, and a command line must keep its findings.
             Strictness::Lenient => {
-                *self.runner.deadline.lock() = None;
+                self.runner.deadline.lift();
                 time
             }
         };
