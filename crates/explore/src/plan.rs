@@ -3,7 +3,7 @@
 use crate::perturbation::{Fault, Perturbation, Point};
 use crate::recording::Recording;
 use crate::rig::{Activity, Write};
-use crate::state::{Baseline, Id, Object};
+use crate::state::{Baseline, Checkpoint, Id, Object};
 use crate::{Checks, ExtraFault, Oracle};
 use std::collections::BTreeSet;
 
@@ -128,19 +128,39 @@ pub(crate) fn children(runs: &[Recording], step: usize) -> Children {
         objects
     }));
     let Activity { writes, user_writes, .. } = &runs[0].activities[step];
+    let retired = children_of_completed(&runs[0].checkpoints[step]);
     let mut children = Children::default();
     for (name, object) in &new[0] {
         let is_written = |writes: &[Write]| writes.iter().any(|write| write.id == object.id);
         if !is_written(writes) || is_written(user_writes) || object.is_terminating() {
             continue;
         }
-        if is_replaceable(name, object) && new.iter().all(|run| run.iter().any(|(other, _)| other == name)) {
+        let is_in_every_run = new.iter().all(|run| run.iter().any(|(other, _)| other == name));
+        if is_replaceable(name, object) && is_in_every_run && !retired.contains(&object.id) {
             children.replaceable.insert(name.clone());
         } else {
             children.skipped.insert(name.clone());
         }
     }
     children
+}
+
+/// Returns the objects of the custom resources that have run to completion, which nothing needs any more.
+///
+/// Some operators report each successful reconciliation as completed, so the objects have to confirm the condition:
+/// they include a Job, and none of them keeps Pods running.
+fn children_of_completed(state: &Checkpoint) -> BTreeSet<&Id> {
+    let reports_completion = |object: &Object| {
+        let conditions = [".status.conditions.Complete", ".status.conditions.Completed"];
+        conditions.iter().any(|path| object.fields.get(*path).is_some_and(|status| status == "True"))
+    };
+    let resources = state.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && reports_completion(it));
+    let families = resources.map(|resource| state.dependents(&[&resource.id].into()));
+    let has_ended = |family: &BTreeSet<&Id>| {
+        let mut members = state.objects.iter().filter(|object| family.contains(&object.id));
+        family.iter().any(|id| id.builtin_kind() == "Job") && members.all(|object| object.desired_pods() == 0)
+    };
+    families.filter(has_ended).flatten().collect()
 }
 
 fn is_replaceable(name: &Id, object: &Object) -> bool {
@@ -177,4 +197,29 @@ fn stale_restarts(run: &Recording, from: usize, points: &[(&Write, Point)]) -> V
         faults.map(move |fault| (rank, Perturbation { step, fault, early_step: false }))
     });
     restarts.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::Rules;
+    use serde_json::json;
+
+    #[test]
+    fn only_a_resource_that_has_run_to_completion_needs_no_children() {
+        for (completed, kinds, expected) in [
+            ("True", "Job Service", 2),
+            ("False", "Job Service", 0),
+            ("True", "Service", 0),
+            ("True", "Job Service Deployment", 0),
+        ] {
+            let status = json!({"conditions": [{"type": "Completed", "status": completed}]});
+            let resource = json!({"apiVersion": "a.io/v1", "kind": "Run", "metadata": {"name": "a"}, "status": status});
+            let metadata = json!({"name": "a", "ownerReferences": [{"kind": "Run", "name": "a"}]});
+            let values = kinds.split(' ').map(|kind| json!({"kind": kind, "metadata": metadata})).chain([resource]);
+            let objects = values.map(|value| Rules::default().reduce(value).unwrap().into()).collect();
+            let state = Checkpoint { objects, ..Checkpoint::default() };
+            assert_eq!(children_of_completed(&state).len(), expected, "{completed} {kinds}");
+        }
+    }
 }

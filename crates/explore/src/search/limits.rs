@@ -412,7 +412,7 @@ impl Search<'_> {
         note(
             self.checks.oracles.contains(&Oracle::Repair),
             |fault| matches!(fault, Fault::DeletedChild { .. }),
-            "no child was deleted, because each one holds data or is a Job",
+            "no child was deleted, because each one holds data or belongs to finished work, such as a Job",
         );
         note(
             self.checks.faults.contains(&ExtraFault::Conflict),
