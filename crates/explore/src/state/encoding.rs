@@ -132,7 +132,8 @@ mod tests {
     #[test]
     fn layers_are_removed_in_any_order() {
         let text = "level=info???>>>!";
-        let encodings: [fn(&[u8]) -> Vec<u8>; 4] = [
+        type Encoding = fn(&[u8]) -> Vec<u8>;
+        let encodings: [Encoding; 4] = [
             compressed,
             |bytes| STANDARD.encode(bytes).into(),
             |bytes| URL_SAFE.encode(bytes).into(),
