@@ -55,6 +55,7 @@ pub mod internal {
     pub use crate::auth::node::NodeAuthorizer;
     pub use crate::auth::token_webhook::TokenWebhook;
     pub use crate::filters::faults::{Faults, InvalidFaults};
+    pub use crate::rest::generic::size::{TOO_LARGE, fits_in_storage};
     pub use crate::rest::kubelets::{KubeletOptions, Kubelets};
     pub use crate::server::listener::finishing::Finishing;
 }

@@ -12,6 +12,7 @@ use crate::{
     applications, apply, assumptions, breaking, decoding, node_ports, parallel, three_way, unknown, unserved, upgrade,
 };
 use apiserver::catalogue::Resource;
+use apiserver::internal::{TOO_LARGE, fits_in_storage};
 use object::Value;
 use std::collections::{HashMap, HashSet};
 
@@ -441,6 +442,10 @@ impl<'a> Run<'a> {
         mut verdict: Verdict,
         rendering: &'a Rendering,
     ) -> Vec<Diagnostic> {
+        // A dry run does not reach the storage.
+        if self.is_review && verdict.error().is_none() && !fits_in_storage(object) {
+            verdict.diagnostics.push(Diagnostic::new(Severity::Error, "", TOO_LARGE));
+        }
         if verdict.error().is_none() {
             verdict.diagnostics.extend_from_slice(&rendering.diagnostics);
             verdict.diagnostics.extend(rendering.objects.iter().flat_map(|it| self.validate_rendered(object, it)));

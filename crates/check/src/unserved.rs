@@ -1,12 +1,11 @@
 //! Explains why no resource serves an object.
 
-use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::pipeline::Target;
-use crate::repository::fields::entries;
 use apiserver::catalogue::{Catalogue, Resource};
 use kinds::internal::other_versions;
+use object::field::{FieldError, Path};
 use object::internal::spelling::distance;
 use object::internal::version::selected;
 use object::{Value, names};
@@ -82,18 +81,17 @@ pub(crate) fn explain(
     }
 }
 
-/// Returns a warning for each name and label that no CRD allows. An aggregated API may have other rules.
+/// Returns a warning for each part of the metadata that no CRD allows. An aggregated API may have other rules.
 pub(crate) fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
-    let name = Some(object.name()).filter(|name| !name.is_empty());
-    let mut faults = Vec::from_iter(name.map(|name| ("metadata.name".to_owned(), names::dns1123_subdomain(name))));
-    for (key, value) in entries(object, &["metadata", "labels"]) {
-        let causes = [names::qualified_name(key), value.as_str().map(names::label_value).unwrap_or_default()];
-        faults.push((field::child("metadata.labels", key), causes.concat()));
-    }
-    let warn = |(field, causes): (String, Vec<String>)| {
-        Some(Diagnostic::new(Severity::Warning, &field, format!("{field}: no CRD allows this: {}", causes.first()?)))
+    let Some(mut metadata) = object.metadata().filter(|_| !object.name().is_empty()).cloned() else {
+        return Vec::new();
     };
-    faults.into_iter().filter_map(warn).collect()
+    // The server drops the namespace if the kind is cluster-scoped.
+    metadata.remove("namespace");
+    let faults = object::metadata::validate(&metadata, false, names::dns1123_subdomain, &Path::ROOT.child("metadata"));
+    let warn =
+        |fault: FieldError| Diagnostic::new(Severity::Warning, &fault.field, format!("no CRD allows this: {fault}"));
+    faults.into_iter().map(warn).collect()
 }
 
 /// Returns whether an object is a custom resource whose kind no CRD defines, in any version.

@@ -34,8 +34,7 @@ use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
 use crate::version::preview::{Omission, Preview};
 use crate::version::removal::Renderer;
 use crate::version::{Version, period, pinned_revision, publish_version, rollback_target};
-use crate::workflow::upgrade;
-use crate::workflow::{self, Plan, Step};
+use crate::workflow::{self, Plan, Step, upgrade};
 
 /// The difference for one object. The values of Secrets are masked.
 #[derive(Clone, Debug)]

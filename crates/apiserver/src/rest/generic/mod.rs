@@ -9,6 +9,6 @@ pub(crate) mod indent;
 mod permissions;
 pub(crate) mod read;
 pub(super) mod request;
-mod size;
+pub(crate) mod size;
 pub(crate) mod subresource;
 pub(crate) mod write;

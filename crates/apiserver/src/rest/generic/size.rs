@@ -3,10 +3,13 @@
 use crate::api::response::Outcome;
 use crate::registry::Stored;
 use crate::rest::Request;
-use object::Status;
+use object::{Status, Value};
 
 /// The default of etcd's `--max-request-bytes`.
 const MAX_BYTES: usize = 1536 * 1024;
+
+/// etcd's message for a larger object.
+pub const TOO_LARGE: &str = "etcdserver: request is too large";
 
 /// Returns an object that fits in storage. If necessary and `may_drop_owners` is set, its `managedFields` are dropped.
 ///
@@ -22,11 +25,20 @@ pub(super) fn fit(request: &Request<'_>, stored: Stored, may_drop_owners: bool) 
     if may_drop_owners && fits(request, &smaller) {
         return Ok(smaller);
     }
-    Err(Status::unknown("etcdserver: request is too large").into())
+    Err(Status::unknown(TOO_LARGE).into())
 }
 
-/// Returns whether an object is within the limit. kube-apiserver stores built-in kinds as protobuf, which is smaller.
+/// Returns whether an object is within the limit.
 pub(super) fn fits(request: &Request<'_>, stored: &Stored) -> bool {
-    let protobuf_fits = || kinds::protobuf::write(&stored.value(0)).is_some_and(|bytes| bytes.len() <= MAX_BYTES);
-    stored.json().len() <= MAX_BYTES || !request.resource.is_custom() && protobuf_fits()
+    stored.json().len() <= MAX_BYTES || !request.resource.is_custom() && fits_as_protobuf(&stored.value(0))
+}
+
+/// Returns whether an object that has not been sent yet is within the limit.
+pub fn fits_in_storage(object: &Value) -> bool {
+    object::json::to_vec(object).len() <= MAX_BYTES || fits_as_protobuf(object)
+}
+
+/// kube-apiserver stores built-in kinds as protobuf, which is smaller.
+fn fits_as_protobuf(object: &Value) -> bool {
+    kinds::protobuf::write(object).is_some_and(|bytes| bytes.len() <= MAX_BYTES)
 }

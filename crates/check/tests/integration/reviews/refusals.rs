@@ -201,11 +201,24 @@ fn the_metadata_of_a_custom_resource_is_checked_without_its_crd() {
     for (metadata, expected) in [
         ("name: '*.example.com'", &["warning"][..]),
         ("name: a, labels: {team: Web Shop}", &["warning"]),
+        ("name: a, annotations: {'owned by': shop}", &["warning"]),
         ("name: '${NAME}', labels: {team: '${TEAM}'}", &[]),
         ("name: example.com, labels: {team: shop}", &[]),
     ] {
         let object = format!("{{apiVersion: example.com/v1, kind: Widget, metadata: {{{metadata}}}}}");
         let report = review(&[("a.yaml", CONFIG_MAP)], &[("b.yaml", &object)]);
         assert_eq!(severities(&report, "no CRD allows"), expected, "{report}");
+    }
+}
+
+#[test]
+fn an_object_that_does_not_fit_in_storage_is_an_error() {
+    for (kibibytes, expected) in [(1500, &[][..]), (1540, &["error"])] {
+        let text = "a".repeat(kibibytes << 10);
+        let widget = format!("{{apiVersion: example.com/v1, kind: Widget, metadata: {{name: a}}, text: {text}}}");
+        for object in [widget, DEPLOYMENT.replace("image: web", &format!("image: web, args: [{text}]"))] {
+            let report = review(&[("a.yaml", CONFIG_MAP)], &[("b.yaml", &object)]);
+            assert_eq!(severities(&report, "request is too large"), expected, "{report}");
+        }
     }
 }
