@@ -37,7 +37,7 @@ const SHORTENED_LENGTH: usize = 7;
 /// The plain values of a repository's Secrets. Variables and Helm values can copy them to other objects.
 pub(crate) struct Secrets {
     values: HashSet<String>,
-    /// The values that are shorter than a run.
+    /// The values that are shorter than a run, or that are words of the vocabulary.
     words: HashSet<String>,
     /// The keys that may be misplaced values.
     keys: HashSet<String>,
@@ -45,7 +45,9 @@ pub(crate) struct Secrets {
     variables: HashSet<String>,
     /// The directories of the files and the keys of the objects. A report has them in the paths of files and fields.
     path_steps: HashSet<String>,
-    /// The runs of all values.
+    /// The runs of letters in the types of the objects and in the paths of their files, in lower case.
+    vocabulary: HashSet<Run>,
+    /// The runs of all values, in lower case.
     runs: OnceLock<HashSet<Run>>,
     /// Finds the values that a URL or a string literal has escaped.
     redactor: OnceLock<Redactor>,
@@ -97,7 +99,9 @@ impl Secrets {
         values.extend(keys.iter().cloned());
         values
             .retain(|value| value.len() >= MIN_WORD_LENGTH && !is_placeholder(value) && value.parse::<bool>().is_err());
-        let short = values.extract_if(|value| value.len() < MIN_VALUE_LENGTH);
+        let vocabulary = if values.is_empty() { HashSet::new() } else { vocabulary(&manifests) };
+        let is_word = |value: &String| value.as_bytes().windows(MIN_VALUE_LENGTH).all(|run| has(&vocabulary, run));
+        let short = values.extract_if(is_word);
         let words = short.flat_map(|word| [escape(&word), STANDARD.encode(&word), word]).collect();
         let expressions = values.iter().flat_map(|value| value.split("${").skip(1));
         let names = expressions.filter_map(|rest| rest.split(|c| is_separator(c) && c != '_').next());
@@ -112,7 +116,8 @@ impl Secrets {
             steps.extend(manifests.iter().flat_map(|manifest| manifest.file().rsplit('/').skip(1)));
         }
         let path_steps = steps.into_iter().map(str::to_owned).collect();
-        Secrets { values, words, keys, variables, path_steps, runs: OnceLock::new(), redactor: OnceLock::new() }
+        let (runs, redactor) = Default::default();
+        Secrets { values, words, keys, variables, path_steps, vocabulary, runs, redactor }
     }
 
     /// Masks the values in a report, as the last step before it is written.
@@ -126,8 +131,9 @@ impl Secrets {
                 finding.field = self.mask_keys(&finding.field);
                 finding.message = self.mask_keys(&finding.message);
             }
-            if is_secret || !self.variables.is_empty() && self.are_revealed_by(&finding.excerpt) {
-                finding.message = self.mask_variables(&finding.message);
+            let excerpt = &finding.excerpt;
+            if is_secret || !self.variables.is_empty() && self.are_revealed_by(excerpt) {
+                finding.message = self.mask_variables(&finding.message, |name| is_secret || excerpt.contains(name));
             }
             let field = self.mask_path(&finding.field, is_secret);
             finding.message = self.mask_escaped(&finding.message.replace(&finding.field, &field));
@@ -211,20 +217,18 @@ impl Secrets {
         redactor.redact(text).replace(REDACTED, MASK)
     }
 
-    fn mask_variables(&self, message: &str) -> String {
+    fn mask_variables(&self, message: &str, is_meant: impl Fn(&str) -> bool) -> String {
         let is_boundary = |character: char| is_separator(character) && character != '_';
         let mask = |part: &str| match part.trim_end_matches(is_boundary) {
-            word if self.variables.contains(word) => part.replacen(word, MASK, 1),
+            word if self.variables.contains(word) && is_meant(&format!("${{{word}")) => part.replacen(word, MASK, 1),
             _ => part.to_owned(),
         };
         message.split_inclusive(is_boundary).map(mask).collect()
     }
 
     fn has_run(&self, run: &[u8]) -> bool {
-        // Variables and templates can change the case of a value.
-        let fold = |run: &[u8]| Some(Run::try_from(run).ok()?.map(|byte| byte.to_ascii_lowercase()));
-        let all = self.runs.get_or_init(|| self.values.iter().flat_map(|value| runs(value)).filter_map(fold).collect());
-        fold(run).is_some_and(|run| all.contains(&run))
+        let of_values = || self.values.iter().flat_map(|value| runs(value)).filter_map(fold).collect();
+        has(self.runs.get_or_init(of_values), run) && !has(&self.vocabulary, run)
     }
 
     /// Masks whole values anywhere in a text, and their runs in the bytes that are quoted, except within a `public` word.
@@ -356,6 +360,22 @@ fn encodings(value: &str) -> [String; 3] {
         encoded.drain(..(offset * 8).div_ceil(6));
         encoded
     })
+}
+
+/// Returns the runs that a report has anyway. Masking them would garble it, and would tell which word a Secret has.
+fn vocabulary(manifests: &[&Manifest]) -> HashSet<Run> {
+    let names = manifests.iter().flat_map(|it| [it.kind(), type_of(&it.value).0, it.file()]);
+    let names: HashSet<&str> = names.chain(kinds::resources().map(|resource| resource.kind)).collect();
+    names.into_iter().flat_map(runs).filter(|run| run.iter().all(u8::is_ascii_alphabetic)).filter_map(fold).collect()
+}
+
+/// Variables and templates can change the case of a value.
+fn fold(run: &[u8]) -> Option<Run> {
+    Some(Run::try_from(run).ok()?.map(|byte| byte.to_ascii_lowercase()))
+}
+
+fn has(runs: &HashSet<Run>, run: &[u8]) -> bool {
+    fold(run).is_some_and(|run| runs.contains(&run))
 }
 
 /// Returns the runs of a text. Indentation is left out, because unrelated texts have it in common.
@@ -560,15 +580,36 @@ mod tests {
             (r#"the path "./cluster/shop" does not exist"#, None),
             (r#"the path "./hunter2xyz/shop" does not exist"#, Some("hunter2xyz")),
             (r#"failed: "read '/work/cluster/shop': is a directory""#, None),
-            (r#"Invalid value: "pg://db/cluster""#, Some("cluster")),
+            (r#"Invalid value: "pg://db/liveness""#, Some("liveness")),
             (r#"unknown field "spec.hunter2xyz""#, Some("hunter2xyz")),
             (r#"unknown field "spec.swordfish""#, Some("swordfish")),
-            (r#"Invalid value: "cluster""#, Some("cluster")),
+            (r#"Invalid value: "liveness""#, Some("liveness")),
         ] {
-            let mut findings = [Finding::in_file(Severity::Error, "a.yaml", 1, message)];
-            secrets.redact(&mut findings, &mut []);
-            assert_eq!(findings[0].message, hidden.map_or(message.to_owned(), |text| message.replace(text, MASK)));
+            expect_masked(&secrets, message, hidden);
         }
+    }
+
+    #[test]
+    fn a_word_that_any_report_has_is_masked_only_where_it_may_be_a_value() {
+        let secrets = secrets("type: cluster, name: my-secret-1, pw: swordfish, script: 'echo ${chart}'");
+        for (message, hidden) in [
+            ("spec.clusterIPs[0]: no cluster serves its kind", None),
+            (r#"no matches for kind "ClusterSecretStore""#, None),
+            (r#"Invalid value: "a:cluster@db""#, Some("cluster")),
+            (r#"Invalid value: "my-secret-1""#, Some("my-secret-1")),
+            ("spec.hard[myswordfish]", Some("swordfish")),
+            ("the chart is not in the cache", None),
+        ] {
+            expect_masked(&secrets, message, hidden);
+        }
+    }
+
+    #[track_caller]
+    fn expect_masked(secrets: &Secrets, message: &str, hidden: Option<&str>) {
+        let finding = Finding::in_file(Severity::Error, "a.yaml", 1, message);
+        let mut findings = [Finding { excerpt: "pw: swordfish".to_owned(), ..finding }];
+        secrets.redact(&mut findings, &mut []);
+        assert_eq!(findings[0].message, hidden.map_or(message.to_owned(), |text| message.replace(text, MASK)));
     }
 
     #[test]
