@@ -242,19 +242,23 @@ impl<'a> Trees<'a> {
         self.roots.iter().map(|root| (root.node, place(root))).collect()
     }
 
-    /// Returns the roots that start clusters. Where deployers apply deployers, one that nothing applies is a leftover or
-    /// an example, unless it is such a parent or lies beside one. A bootstrap of Flux takes precedence over these signs.
+    /// Returns the roots that start clusters. Where most deployers descend from one that a parent applies, one that nothing
+    /// applies is a leftover or an example, unless it is such a parent, lies beside one, or was deployed before the change.
+    /// A bootstrap of Flux takes precedence over these signs.
     fn entry_points(&self) -> Vec<&'a Root> {
-        let applied_tools = |root: &Root| -> Vec<Tool> {
-            let is_applied = |node: &&&Node| {
-                node.parent.is_some_and(|it| ![Tool::User, Tool::ArgoSet].contains(&self.nodes[it].deployer.tool))
-            };
-            let tools = self.below[&root.node].iter().filter(is_applied).map(|node| node.deployer.tool);
-            tools.filter_map(Tool::of_cluster).collect()
+        let nested_tools = |root: &Root| -> Vec<Tool> {
+            let nested = self.below[&root.node].iter().filter(|node| self.lineage(node).any(|it| self.is_applied(it)));
+            nested.filter_map(|node| node.deployer.tool.of_cluster()).collect()
         };
-        let nested: HashSet<Tool> = self.roots.iter().flat_map(applied_tools).collect();
-        let parents = self.roots.iter().filter(|root| root.is_parent || !applied_tools(root).is_empty());
+        let parents = self.roots.iter().filter(|root| root.is_parent || !nested_tools(root).is_empty());
         let directories: HashSet<_> = parents.map(|root| root.file.parent()).collect();
+        let apart = self.roots.iter().filter(|root| !directories.contains(&root.file.parent()));
+        let apart = apart.flat_map(|root| &self.below[&root.node]).filter_map(|node| node.deployer.tool.of_cluster());
+        let (nested, apart) = (Vec::from_iter(self.roots.iter().flat_map(nested_tools)), Vec::from_iter(apart));
+        let is_mostly_nested = |tool: Tool| {
+            let [nested, apart] = [&nested, &apart].map(|all| all.iter().filter(|it| **it == tool).count());
+            nested > 0 && nested >= apart
+        };
         let parked = self.outside_bootstraps();
         let is_bootstrapped =
             |root: &Root| self.roots.iter().any(|it| it.is_bootstrap && it.deployed.contains(&root.file));
@@ -266,10 +270,26 @@ impl<'a> Trees<'a> {
                 Some(_) if self.has_left_chart(root) => false,
                 Some(Tool::Flux) if parked.contains(&root.node) && !has_outside_parent => false,
                 Some(_) if directories.contains(&root.file.parent()) => true,
-                Some(tool) => (has_outside_parent || !nested.contains(&tool)) && !self.is_left_out(root),
+                Some(_) if self.is_left_out(root) => false,
+                Some(tool) => has_outside_parent || !is_mostly_nested(tool) || self.was_entry_point(root),
             }
         };
         self.roots.iter().filter(is_entry_point).collect()
+    }
+
+    /// Returns a node and its ancestors.
+    fn lineage(&self, node: &'a Node) -> impl Iterator<Item = &'a Node> {
+        std::iter::successors(Some(node), |it| it.parent.map(|parent| &self.nodes[parent]))
+    }
+
+    /// Returns whether another deployer applies a node's own from the files.
+    fn is_applied(&self, node: &Node) -> bool {
+        node.parent.is_some_and(|it| ![Tool::User, Tool::ArgoSet].contains(&self.nodes[it].deployer.tool))
+    }
+
+    fn was_entry_point(&self, root: &Root) -> bool {
+        let mut deployed = self.context.previous.iter().filter(|old| old.site.is_cluster);
+        deployed.any(|old| old.root_file.as_ref().is_some_and(|file| *file == snapshot::key(self.context, &root.file)))
     }
 
     /// Returns the nodes of the roots that no bootstrap of Flux is written to apply, if the repository has one. A sibling
@@ -361,10 +381,7 @@ impl<'a> Trees<'a> {
     fn widest_scopes(&self, entry_points: &[&'a Root]) -> HashMap<usize, Scope> {
         let deployed = self.context.previous.iter().filter(|old| old.site.is_cluster);
         let previous: HashMap<&str, &Deployer> = deployed.map(|old| (old.name.as_str(), old.top())).collect();
-        let is_local = |node: &&&Node| {
-            let mut lineage = std::iter::successors(Some(**node), |it| it.parent.map(|parent| &self.nodes[parent]));
-            lineage.all(|it| it.destination.is_none())
-        };
+        let is_local = |node: &&&'a Node| self.lineage(node).all(|it| it.destination.is_none());
         let is_exclusive = |it: &&Manifest| it.kind() == "PersistentVolumeClaim" || pod_spec_path(&it.value).is_some();
         let roots = Vec::from_iter(entry_points.iter().filter(|root| root.tool == Some(Tool::Argo)));
         let mut owners: HashMap<String, Vec<&Root>> = HashMap::new();

@@ -83,3 +83,23 @@ fn a_crd_among_the_schemas_in_a_checked_directory_may_be_deployed() {
         expect(&report, r#""severity":"warning""#, is_lost);
     }
 }
+
+#[test]
+fn a_few_nested_deployers_do_not_make_the_others_leftovers() {
+    let application = |name: &str, path: &str| {
+        APPLICATION.replace("name: shop", &format!("name: {name}")).replace("path: apps", &format!("path: {path}"))
+    };
+    let (parent, child) = (application("parent", "previews"), application("child", "preview"));
+    let nested = [("top/a.yaml", &*parent), ("previews/a.yaml", &child), ("preview/a.yaml", CONFIG_MAP)];
+    let [one, two] = [application("one", "apps"), application("two", "more")];
+    let apart = [("own/one.yaml", &*one), ("apps/a.yaml", DEPLOYMENT), ("own/two.yaml", &two), ("more/a.yaml", CLAIM)];
+    let invalid = DEPLOYMENT.replace("image: web", "image: true");
+    for (count, expected) in [(2, "warning"), (4, "error")] {
+        let report = review(&[&nested[..], &apart[..count]].concat(), &[("apps/a.yaml", &invalid)]);
+        assert_eq!(severities(&report, "cannot unmarshal"), [expected], "{report}");
+    }
+    let sibling = application("sibling", "preview");
+    let report = review(&[&nested[..], &apart].concat(), &[("previews/b.yaml", &sibling), ("apps/a.yaml", &invalid)]);
+    assert_eq!(severities(&report, "cannot unmarshal"), ["error"], "{report}");
+    expect(&report, "data loss", false);
+}
