@@ -37,9 +37,9 @@ use crate::input::{HelmOutput, Input, Manifest, files, is_namespaced, type_of};
 use crate::secrets::Secrets;
 use object::Value;
 use object::internal::version::Version;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 /// The objects of a repository, with their deployers.
 #[derive(Debug, Default)]
@@ -60,7 +60,17 @@ pub struct Inventory {
     pub(crate) files: Snapshot,
     /// The top of the work tree, or of its temporary copy, in a comparison with a Git revision.
     pub(crate) work_tree: Option<PathBuf>,
+    /// The custom kinds whose objects have lost their namespace. They are listed only for a review.
+    pub(crate) cluster_kinds: ClusterKinds,
+    /// The builds of a review that are not on disk.
+    pub(crate) outputs: Outputs,
 }
+
+/// The groups and the names of cluster-scoped kinds.
+pub(crate) type ClusterKinds = BTreeSet<(String, String)>;
+
+/// The outputs of kustomize and Helm by the digest of their inputs.
+pub(crate) type Outputs = Arc<Mutex<HashMap<String, Vec<u8>>>>;
 
 /// The objects of one deployer, for display.
 #[derive(Debug)]

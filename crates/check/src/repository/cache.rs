@@ -2,6 +2,7 @@
 
 use super::process::{self, RunError};
 use crate::input::files;
+use crate::inventory::Outputs;
 use ring::digest::{Context, SHA256};
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
@@ -24,6 +25,9 @@ const DIGEST_LENGTH: usize = 64;
 /// The cached outputs.
 pub(super) struct Cache {
     directory: Option<PathBuf>,
+    /// The outputs that are not in the directory. Both revisions of a review share them, or else the random values of an
+    /// unchanged chart would differ.
+    memory: Option<Outputs>,
     timeout: Duration,
     /// The version output of each program.
     versions: Mutex<HashMap<OsString, Option<Vec<u8>>>>,
@@ -33,15 +37,16 @@ pub(super) struct Cache {
 }
 
 impl Cache {
-    /// Without a directory, every command runs.
-    pub fn new(directory: Option<PathBuf>, timeout: Duration) -> Self {
-        Cache { directory, timeout, versions: Mutex::default(), eviction: Once::new(), failure: OnceLock::new() }
+    /// Without a directory or a memory, every command runs.
+    pub fn new(directory: Option<PathBuf>, memory: Option<Outputs>, timeout: Duration) -> Self {
+        let (versions, failure) = Default::default();
+        Cache { directory, memory, timeout, versions, eviction: Once::new(), failure }
     }
 
     /// Runs a command without network access, unless its output is known. It must read only the files below `inputs`.
     pub fn run(&self, command: &mut Command, inputs: &Path) -> Result<Vec<u8>, RunError> {
-        let entry = self.directory.as_ref().and_then(|directory| Some(directory.join(self.key(command, inputs)?)));
-        if let Some(output) = entry.as_deref().and_then(load) {
+        let key = (self.directory.is_some() || self.memory.is_some()).then(|| self.key(command, inputs)).flatten();
+        if let Some(output) = key.as_deref().and_then(|key| self.load(key)) {
             return match output.strip_prefix(NEEDS_NETWORK) {
                 Some(message) => Err(RunError::Failed(String::from_utf8_lossy(message).into_owned())),
                 None => Ok(output),
@@ -54,13 +59,28 @@ impl Cache {
             Err(error) if error.needs_network() => &[NEEDS_NETWORK, error.to_string().as_bytes()].concat(),
             Err(_) => return result,
         };
-        if let Some(entry) = entry {
-            self.eviction.call_once(|| self.evict());
-            if let Err(error) = write(&entry, &[digest(output).as_bytes(), output].concat()) {
-                self.failure.get_or_init(|| error);
-            }
+        if let Some(key) = key {
+            self.store(key, output);
         }
         result
+    }
+
+    fn load(&self, key: &str) -> Option<Vec<u8>> {
+        let remembered = self.memory.as_ref().and_then(|memory| memory.lock().ok()?.get(key).cloned());
+        remembered.or_else(|| read(&self.directory.as_ref()?.join(key)))
+    }
+
+    fn store(&self, key: String, output: &[u8]) {
+        if let Some(directory) = &self.directory {
+            self.eviction.call_once(|| self.evict());
+            let Err(error) = write(&directory.join(&key), &[digest(output).as_bytes(), output].concat()) else {
+                return;
+            };
+            self.failure.get_or_init(|| error);
+        }
+        if let Some(Ok(mut memory)) = self.memory.as_ref().map(|memory| memory.lock()) {
+            memory.insert(key, output.to_vec());
+        }
     }
 
     fn key(&self, command: &Command, inputs: &Path) -> Option<String> {
@@ -107,7 +127,7 @@ pub(super) fn write(path: &Path, content: &[u8]) -> io::Result<()> {
 }
 
 /// Returns the output in an entry, unless it is damaged.
-fn load(entry: &Path) -> Option<Vec<u8>> {
+fn read(entry: &Path) -> Option<Vec<u8>> {
     let content = fs::read(entry).ok()?;
     let (expected, output) = content.split_at_checked(DIGEST_LENGTH)?;
     // A read-only cache is still useful.

@@ -25,6 +25,7 @@ mod process;
 mod pull;
 mod references;
 mod roots;
+mod scopes;
 mod snapshot;
 mod source_paths;
 mod sources;
@@ -52,7 +53,7 @@ use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
 use crate::input::{Input, Manifest, Pattern, file};
-use crate::inventory::{Deployer, Inventory, Opaque, Snapshot};
+use crate::inventory::{ClusterKinds, Deployer, Inventory, Opaque, Snapshot};
 use crate::parallel;
 use build::Build;
 use object::internal::version::Version;
@@ -143,6 +144,7 @@ struct Context<'a> {
     first_kustomization: String,
     /// The API versions that the files define, and those that they use.
     custom_types: [BTreeSet<String>; 2],
+    cluster_kinds: ClusterKinds,
 }
 
 /// The result of all builds.
@@ -223,20 +225,26 @@ pub fn read(sources: &Sources) -> Inventory {
 /// Like [`read`], for the revision that follows `previous`.
 pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventory {
     let builds = sources.cache.as_ref().filter(|_| sources.caches_builds).map(|cache| cache.join("builds"));
+    let outputs = previous.map(|previous| previous.outputs.clone()).unwrap_or_default();
     let mut context = Context {
         sources,
         previous: previous.map_or(&[], |previous| &previous.deployers),
         names: paths::Names::new(&sources.paths),
         variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
-        cache: cache::Cache::new(builds.clone(), sources.timeout),
+        cache: cache::Cache::new(builds.clone(), sources.reviews.then(|| outputs.clone()), sources.timeout),
         work_trees: work_tree::WorkTrees::new(sources.timeout),
         rule_files: Default::default(),
         kustomize: kustomize::program(),
         first_kustomization: String::new(),
         custom_types: Default::default(),
+        cluster_kinds: ClusterKinds::new(),
     };
     let (selection, schemas) = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
+    if sources.reviews {
+        let (written, known) = (parsed.iter().flatten().flatten(), previous.map(|it| &it.cluster_kinds));
+        context.cluster_kinds = scopes::cluster_kinds(written, &sources.schemas, known);
+    }
     let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
     let mut removed = Vec::new();
     if sources.reviews && !context.previous.is_empty() {
@@ -318,6 +326,8 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         secrets: build.secrets,
         files,
         work_tree: sources.work_tree.clone(),
+        cluster_kinds: context.cluster_kinds,
+        outputs,
     }
 }
 
@@ -463,6 +473,7 @@ fn prepare_file(context: &Context<'_>, manifests: &mut [Manifest]) {
     if source.name == file::STANDARD_INPUT {
         helm::locate_piped(manifests);
     }
+    scopes::drop_namespaces(&context.cluster_kinds, manifests);
 }
 
 /// Removes and returns the objects of excluded files, and drops the findings about those files.

@@ -1,6 +1,7 @@
 //! Runs `helm template` for a release.
 
 use super::flow::ClusterFact;
+use super::revision::Clock;
 use super::stage::{self, Stager};
 use super::{
     Location, Release, Values, actions, capabilities, contents, failure, kustomized, locate, lookup, record, remote,
@@ -75,9 +76,8 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
     if let Some(manifests) = manifests {
         locate::add(context, release, version, manifests, &mut build);
         let is_random = !build.random_inputs.is_empty();
-        // This flag has no effect on the objects, but keeps the cache from returning the first rendering.
-        let flags = [&release.flags[..], &["--description=again".to_owned()]].concat();
-        let later = Rendering { is_later: true, ..Rendering::new(context, release, version, &flags) };
+        let flags = repeated(release, 1);
+        let later = Rendering { clock: Some(Clock::Later), ..Rendering::new(context, release, version, &flags) };
         let again = (is_random && build.manifests.iter().any(|manifest| !passwords(manifest).is_empty()))
             .then(|| variant(later, "again", Opaque::Upgrade, &mut build));
         let installed = again.flatten().map_or_else(|| build.manifests.clone(), |again| again.manifests);
@@ -87,6 +87,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             Rendering { installed: Some(&installed[..]), ..Rendering::new(context, release, version, &release.flags) };
         let reinstalled = (is_random && reads_cluster).then(|| reinstallation.locate().ok()).flatten();
         for manifest in &mut build.manifests {
+            manifest.random_input = build.random_inputs.first().map(|digest| digest.clone() + &unknown_apis.join(","));
             let generated = other_values(manifest, &installed);
             manifest.has_generated_data = !generated.is_empty();
             let copies = reinstalled.iter().flat_map(|other| &other.manifests);
@@ -113,6 +114,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             }
             add_upgrade(upgraded.manifests, &mut build);
         }
+        forget_timestamps(context, release, version, &mut build);
         let is_at_risk = |it: &Manifest| {
             it.has_generated_data || is_at_stake(&it.value) && !it.is_chart_crd && !has_keep_policy(&it.value)
         };
@@ -123,7 +125,8 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             compare_versions(context, release, version, &mut build);
         }
         if reads_revision {
-            add_next_revision(Rendering { is_later: context.sources.reviews, ..upgrade(3, live) }, &mut build);
+            let clock = context.sources.reviews.then_some(Clock::Later);
+            add_next_revision(Rendering { clock, ..upgrade(3, live) }, &mut build);
         }
         if !unknown_apis.is_empty() {
             let apis = unknown_apis.iter().map(|entry| format!("--api-versions={entry}"));
@@ -132,6 +135,37 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         }
     }
     build
+}
+
+/// Returns the flags of a release with one that has no effect on its objects, but keeps the cache from returning another
+/// repetition.
+fn repeated(release: &Release, repetition: u8) -> Vec<String> {
+    [&release.flags[..], &[format!("--description={repetition}")]].concat()
+}
+
+/// Clears the generated data of each ConfigMap that differs only by the time of its rendering, and names no credential.
+fn forget_timestamps(context: &Context<'_>, release: &Release, version: Version, build: &mut Build) {
+    let without_time = LazyCell::new(|| {
+        [1, 2].map(|repetition| {
+            let flags = repeated(release, repetition);
+            let rendering =
+                Rendering { clock: Some(Clock::Stopped), ..Rendering::new(context, release, version, &flags) };
+            rendering.locate().unwrap_or_default().manifests
+        })
+    });
+    let may_be_dated = |manifest: &&mut Manifest| {
+        manifest.has_generated_data
+            && manifest.kind() == "ConfigMap"
+            && credentials::in_object(&manifest.value).is_empty()
+    };
+    for manifest in build.manifests.iter_mut().filter(may_be_dated) {
+        let name = manifest.qualified_name();
+        let [first, second] = without_time.each_ref().map(|all| all.iter().find(|it| it.qualified_name() == name));
+        if first.zip(second).is_some_and(|(first, second)| passwords(first) == passwords(second)) {
+            manifest.has_generated_data = false;
+            manifest.regenerated.clear();
+        }
+    }
 }
 
 /// Returns the objects of another rendering of a release. If that fails, it records the part `unknown` and its cause.
@@ -252,8 +286,7 @@ struct Rendering<'a> {
     installed: Option<&'a [Manifest]>,
     /// The value of `.Release.Revision`, unless it is 1.
     revision: Option<u32>,
-    /// Whether `now` returns a later time.
-    is_later: bool,
+    clock: Option<Clock>,
     /// The dependencies that were left out.
     missing: Vec<String>,
     /// The reasons why the deployer cannot build the dependencies.
@@ -278,7 +311,7 @@ impl<'a> Rendering<'a> {
             reads_version: false,
             installed: None,
             revision: None,
-            is_later: false,
+            clock: None,
             missing: Vec::new(),
             faults: Vec::new(),
             unknown_apis: Vec::new(),
@@ -358,11 +391,9 @@ impl<'a> Rendering<'a> {
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         let mut staged = self.stage(chart, root)?;
-        if self.revision.is_some() || self.installed.is_some() || self.is_later {
+        if self.revision.is_some() || self.installed.is_some() || self.clock.is_some() {
             staged = contents::copy(&staged, |files| {
-                if self.is_later {
-                    revision::advance_clock(files);
-                }
+                self.clock.inspect(|clock| revision::set_clock(files, *clock));
                 files.extend(self.revision.map(revision::template));
                 self.installed.inspect(|installed| lookup::simulate(files, installed, &release.name, namespace));
             })?;

@@ -19,11 +19,24 @@ pub(super) fn is_read(release: &Release, defaults: &[u8], templates: &[(String, 
         || values.any(|layer| mentions(&object::json::to_string(&layer)))
 }
 
-/// Makes `now` return a time that differs from the present in each unit, from the year to the second.
-pub(super) fn advance_clock(files: &mut [File]) {
+/// The time that `now` returns in place of the present.
+#[derive(Clone, Copy)]
+pub(super) enum Clock {
+    /// It differs from the present in each unit, from the year to the second.
+    Later,
+    /// It is the same in each rendering.
+    Stopped,
+}
+
+/// Replaces the calls of `now`.
+pub(super) fn set_clock(files: &mut [File], clock: Clock) {
+    let time = match clock {
+        Clock::Later => "(now | dateModify `9700h30m30s`)",
+        Clock::Stopped => "(toDate `2006` `2100`)",
+    };
     for (_, content) in files.iter_mut().filter(|(name, _)| is_template(name)) {
         let Ok(text) = str::from_utf8(content) else { continue };
-        *content = replace_calls(text, "now", |rest| format!("(now | dateModify `9700h30m30s`){rest}")).into();
+        *content = replace_calls(text, "now", |rest| format!("{time}{rest}")).into();
     }
 }
 

@@ -105,6 +105,9 @@ fn an_upgrade_replaces_generated_values_and_dated_names() {
         (annotated(CLAIM, &format!("rendered: '{date}'")), false),
         (PASSWORD.replace("randAlpha 32", "dateInZone `2006` now `UTC`"), true),
         (annotated(PASSWORD, "revision: '{{ .Release.Revision }}'"), true),
+        (format!("{CONFIG_MAP}data: {{password: '{date}'}}"), true),
+        (format!("{CONFIG_MAP}data: {{deployed: '{date}'}}"), false),
+        (format!("{CONFIG_MAP}data: {{deployed: '{date}', cluster: '{{{{ uuidv4 }}}}'}}"), true),
         (settings, true),
         (pod("env: [{name: ENCRYPTION_KEY, value: {{ randAlpha 32 }} }]"), true),
         (pod("args: ['--admin-password={{ randAlpha 32 }}']"), true),
@@ -113,5 +116,16 @@ fn an_upgrade_replaces_generated_values_and_dated_names() {
     ] {
         expect(&review_chart(&template, &[(OWN, &format!("{RELEASE}  values: {{a: b}}"))]), "data loss", is_lost);
         expect(&review_chart(&template, &[]), "data loss", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_change_elsewhere_does_not_replace_random_values() {
+    let application = APPLICATION.replace("path: apps", "path: chart");
+    let files = [CHART, (TEMPLATE, PASSWORD), ("argo.yaml", &application)];
+    let values = ("chart/values.yaml", "a: b");
+    for (edits, is_lost) in [(&[][..], false), (&[("crd.yaml", WIDGETS)], false), (&[values], true)] {
+        expect(&review(&files, edits), "data loss", is_lost);
     }
 }

@@ -93,3 +93,22 @@ fn a_new_file_that_its_kustomization_omits_is_named() {
     let files = [&with_variables(CLAIM)[..], &[("apps/kustomization.yaml", "resources: [a.yaml, vars.yaml]")]].concat();
     assert_eq!(severities(&review(&files, &[("apps/b.yaml", CONFIG_MAP)]), "nothing deploys it"), ["warning"]);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_cluster_scoped_custom_resource_is_the_same_in_any_namespace() {
+    let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: a}, spec: {owners: []}}";
+    let widget = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a}}";
+    let moved = FLUX.replace("targetNamespace: shop", "targetNamespace: other");
+    for (object, scope, is_deleted) in
+        [(tenant, "Cluster", false), (widget, "Cluster", false), (widget, "Namespaced", true)]
+    {
+        let crd = WIDGETS.replace("Namespaced", scope);
+        let report =
+            review(&[("flux.yaml", FLUX), ("apps/a.yaml", object), ("apps/crd.yaml", &crd)], &[("flux.yaml", &moved)]);
+        expect(&report, r#""action":"delete""#, is_deleted);
+    }
+    let crd = WIDGETS.replace("Namespaced", "Cluster");
+    let report = review(&[("flux.yaml", FLUX), ("apps/a.yaml", widget)], &[("apps/crd.yaml", &crd)]);
+    expect(&report, r#""action":"delete""#, false);
+}

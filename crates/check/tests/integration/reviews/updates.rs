@@ -190,7 +190,9 @@ fn an_update_with_a_value_from_lookup_or_chance_is_not_proven_to_fail() {
         ("{{ randAlpha 12 }}", &upgraded, "error"),
     ] {
         let template = format!("{CONFIG_MAP}immutable: true\ndata:\n  a: {value}");
-        let report = review(&[CHART, ("shop.yaml", RELEASE), (TEMPLATE, &template)], &[("shop.yaml", release)]);
+        // A new CRD is among the capabilities, so the chart is rendered again.
+        let edits = [("shop.yaml", release), ("crd.yaml", WIDGETS)];
+        let report = review(&[CHART, ("shop.yaml", RELEASE), (TEMPLATE, &template)], &edits);
         assert_eq!(severities(&report, "immutable"), [expected], "{report}");
     }
 }
