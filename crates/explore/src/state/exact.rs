@@ -147,10 +147,11 @@ impl fmt::Debug for Exact {
 /// Returns whether a text contains a value, as it is or encoded, unless the value is too short to decide that.
 pub(crate) fn quotes(text: &[u8], value: &[u8]) -> Option<bool> {
     let contains = |text: &[u8]| {
-        let has = |part: &[u8]| memmem::find(text, part).is_some();
-        // Punctuation is not compared, because a URL or a configuration file escapes it.
+        let after = |start: usize, part: &[u8]| Some(start + memmem::find(&text[start..], part)? + part.len());
+        // Punctuation is not compared, because a URL or a configuration file escapes it. The words have to keep their
+        // order, because a short one can also occur within a generated part.
         let has_words = str::from_utf8(value).is_ok() && value.iter().any(u8::is_ascii_alphanumeric);
-        if has_words { value.split(|byte| !byte.is_ascii_alphanumeric()).all(has) } else { has(value) }
+        value.split(|byte| has_words && !byte.is_ascii_alphanumeric()).try_fold(0, after).is_some()
     };
     (value.len() >= MIN_QUOTE).then(|| any_layer(text, &contains))
 }
@@ -208,6 +209,8 @@ mod tests {
             (&b"password1"[..], &b"password1"[..], Some(true)),
             (b"user:password1", b"password1", Some(true)),
             (b"user:password2", b"password1", Some(false)),
+            (b"pass: Zq2kLm, size: 2", b"pass=Zq2kLm size=2", Some(true)),
+            (b"pass: Zq2kLm, size: 1", b"pass=Zq2kLm size=2", Some(false)),
             (&binary, &binary, Some(true)),
             (b"password1", &binary, Some(false)),
             (b"short", b"short", None),
