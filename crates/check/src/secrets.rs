@@ -5,7 +5,7 @@ use crate::finding::Finding;
 use crate::input::origin::{Origin, scalar_text};
 use crate::input::{Manifest, is_crd, type_of};
 use crate::repository::data;
-use crate::repository::fields::{entries, nodes};
+use crate::repository::fields::{entries, nodes, text};
 use crate::review::Change;
 use crate::unknown::{is_encrypted, is_placeholder};
 use base64::Engine;
@@ -43,9 +43,9 @@ pub(crate) struct Secrets {
     keys: HashSet<String>,
     /// The names of the variables within values. Such a name can be a part of a password.
     variables: HashSet<String>,
-    /// The directories of the files and the keys of the objects. A report has them in the paths of files and fields.
+    /// The keys of the objects. A report has them in the paths of fields.
     path_steps: HashSet<String>,
-    /// The runs of letters in the types of the objects and in the paths of their files, in lower case.
+    /// The runs in the types of the objects and in the paths of their files, in lower case.
     vocabulary: HashSet<Run>,
     /// The runs of all values, in lower case.
     runs: OnceLock<HashSet<Run>>,
@@ -113,7 +113,6 @@ impl Secrets {
             // A comma in a flow mapping turns the rest of a value into a key, which then has no value.
             let fields = parts().flat_map(|(part, _)| entries(part, &[])).filter(|(_, value)| !value.is_null());
             steps.extend(fields.map(|(key, _)| key));
-            steps.extend(manifests.iter().flat_map(|manifest| manifest.file().rsplit('/').skip(1)));
         }
         let path_steps = steps.into_iter().map(str::to_owned).collect();
         let (runs, redactor) = Default::default();
@@ -146,24 +145,15 @@ impl Secrets {
         }
     }
 
-    /// Returns the positions of the known keys in the path of an unknown field, and of the known directories in any path.
-    /// Any other quotation may be a value.
+    /// Returns the positions of the known keys in the path of an unknown field. Any other quotation may be a value.
     fn known_steps(&self, message: &str) -> Vec<Range<usize>> {
         let mut found = Vec::new();
-        let mut add = |mut start: usize, path: &str, separators: &[char]| {
-            for step in path.split(separators) {
+        for (at, lead) in message.match_indices("unknown field \"") {
+            let mut start = at + lead.len();
+            for step in message[start..].split([' ', '"', '\'']).take(1).flat_map(|path| path.split(['.', '[', ']'])) {
                 found.extend(self.path_steps.contains(step).then_some(start..start + step.len()));
                 start += step.len() + 1;
             }
-        };
-        let mut start = 0;
-        for word in message.split([' ', '"', '\'']) {
-            if message[..start].ends_with("unknown field \"") {
-                add(start, word, &['.', '[', ']']);
-            } else if message[..start].ends_with("the path \"") || word.contains('/') && !word.contains("://") {
-                add(start, word, &['/']);
-            }
-            start += word.len() + 1;
         }
         found
     }
@@ -364,9 +354,9 @@ fn encodings(value: &str) -> [String; 3] {
 
 /// Returns the runs that a report has anyway. Masking them would garble it, and would tell which word a Secret has.
 fn vocabulary(manifests: &[&Manifest]) -> HashSet<Run> {
-    let names = manifests.iter().flat_map(|it| [it.kind(), type_of(&it.value).0, it.file()]);
+    let names = manifests.iter().flat_map(|it| [it.kind(), text(&it.value, &["apiVersion"]), it.file()]);
     let names: HashSet<&str> = names.chain(kinds::resources().map(|resource| resource.kind)).collect();
-    names.into_iter().flat_map(runs).filter(|run| run.iter().all(u8::is_ascii_alphabetic)).filter_map(fold).collect()
+    names.into_iter().flat_map(runs).filter_map(fold).collect()
 }
 
 /// Variables and templates can change the case of a value.
