@@ -242,23 +242,14 @@ impl<'a> Trees<'a> {
         self.roots.iter().map(|root| (root.node, place(root))).collect()
     }
 
-    /// Returns the roots that start clusters. Where most deployers descend from one that a parent applies, one that nothing
-    /// applies is a leftover or an example, unless it is such a parent, lies beside one, or was deployed before the change.
-    /// A bootstrap of Flux takes precedence over these signs.
+    /// Returns the roots that start clusters. Where deployers are mostly nested, one that nothing applies is a leftover or
+    /// an example, unless it is a parent, lies beside one, or was deployed before the change. A bootstrap of Flux takes
+    /// precedence over these signs.
     fn entry_points(&self) -> Vec<&'a Root> {
-        let nested_tools = |root: &Root| -> Vec<Tool> {
-            let nested = self.below[&root.node].iter().filter(|node| self.lineage(node).any(|it| self.is_applied(it)));
-            nested.filter_map(|node| node.deployer.tool.of_cluster()).collect()
-        };
-        let parents = self.roots.iter().filter(|root| root.is_parent || !nested_tools(root).is_empty());
+        let has_nested = |root: &Root| self.below[&root.node].iter().any(|node| self.nested_tool(node).is_some());
+        let parents = self.roots.iter().filter(|root| root.is_parent || has_nested(root));
         let directories: HashSet<_> = parents.map(|root| root.file.parent()).collect();
-        let apart = self.roots.iter().filter(|root| !directories.contains(&root.file.parent()));
-        let apart = apart.flat_map(|root| &self.below[&root.node]).filter_map(|node| node.deployer.tool.of_cluster());
-        let (nested, apart) = (Vec::from_iter(self.roots.iter().flat_map(nested_tools)), Vec::from_iter(apart));
-        let is_mostly_nested = |tool: Tool| {
-            let [nested, apart] = [&nested, &apart].map(|all| all.iter().filter(|it| **it == tool).count());
-            nested > 0 && nested >= apart
-        };
+        let nested = Vec::from_iter([Tool::Flux, Tool::Argo].into_iter().filter(|tool| self.is_mostly_nested(*tool)));
         let parked = self.outside_bootstraps();
         let is_bootstrapped =
             |root: &Root| self.roots.iter().any(|it| it.is_bootstrap && it.deployed.contains(&root.file));
@@ -271,7 +262,7 @@ impl<'a> Trees<'a> {
                 Some(Tool::Flux) if parked.contains(&root.node) && !has_outside_parent => false,
                 Some(_) if directories.contains(&root.file.parent()) => true,
                 Some(_) if self.is_left_out(root) => false,
-                Some(tool) => has_outside_parent || !is_mostly_nested(tool) || self.was_entry_point(root),
+                Some(tool) => has_outside_parent || !nested.contains(&tool) || self.was_entry_point(root),
             }
         };
         self.roots.iter().filter(is_entry_point).collect()
@@ -282,9 +273,23 @@ impl<'a> Trees<'a> {
         std::iter::successors(Some(node), |it| it.parent.map(|parent| &self.nodes[parent]))
     }
 
-    /// Returns whether another deployer applies a node's own from the files.
-    fn is_applied(&self, node: &Node) -> bool {
-        node.parent.is_some_and(|it| ![Tool::User, Tool::ArgoSet].contains(&self.nodes[it].deployer.tool))
+    /// Returns Flux or Argo CD for one of its deployers, if another deployer applies it or one of its ancestors.
+    fn nested_tool(&self, node: &'a Node) -> Option<Tool> {
+        let applies = |parent: &Node| ![Tool::User, Tool::ArgoSet].contains(&parent.deployer.tool);
+        node.deployer.tool.of_cluster().filter(|_| self.lineage(node).skip(1).any(applies))
+    }
+
+    /// Returns whether at least half of a tool's deployers are nested, not counting those that deploy further ones.
+    fn is_mostly_nested(&self, tool: Tool) -> bool {
+        let own = |position: &usize| self.nodes[*position].deployer.tool.of_cluster() == Some(tool);
+        let is_live = |node: &Node| self.below.contains_key(&node.root) && !node.is_superseded;
+        let mut leaves: HashSet<usize> =
+            (0..self.nodes.len()).filter(own).filter(|it| is_live(&self.nodes[*it])).collect();
+        for parent in Vec::from_iter(leaves.iter().filter_map(|position| self.nodes[*position].parent)) {
+            leaves.remove(&parent);
+        }
+        let nested = leaves.iter().filter(|position| self.nested_tool(&self.nodes[**position]).is_some()).count();
+        nested > 0 && 2 * nested >= leaves.len()
     }
 
     fn was_entry_point(&self, root: &Root) -> bool {
