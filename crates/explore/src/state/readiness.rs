@@ -24,8 +24,19 @@ const WORKING: [&str; 10] = [
     "upgrading",
 ];
 /// The whole values that report success.
-const READY: [&str; 10] =
-    ["true", "ready", "running", "available", "active", "healthy", "synced", "deployed", "succeeded", "completed"];
+const READY: [&str; 11] = [
+    "true",
+    "ready",
+    "running",
+    "available",
+    "active",
+    "healthy",
+    "synced",
+    "deployed",
+    "installed",
+    "succeeded",
+    "completed",
+];
 
 /// The meaning of a field that reports readiness.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,12 +69,12 @@ impl Readiness {
     /// Classifies a value, regardless of case, quotes and separators.
     pub fn of(value: &str) -> Readiness {
         let word = value.to_lowercase().replace(['"', ' ', '-', '_'], "");
-        if FAILED.iter().chain(&WAITING).chain(&WORKING).any(|part| word.contains(part)) {
+        if READY.contains(&word.as_str()) {
+            Readiness::Ready
+        } else if FAILED.iter().chain(&WAITING).chain(&WORKING).any(|part| word.contains(part)) {
             Readiness::NotReady
         } else if word.contains("paused") || word.contains("suspended") {
             Readiness::Paused
-        } else if READY.contains(&word.as_str()) {
-            Readiness::Ready
         } else {
             Readiness::Unrecognized
         }
@@ -84,8 +95,8 @@ mod tests {
     #[test]
     fn only_a_known_word_proves_readiness() {
         for (values, expected) in [
-            ("True Running", Readiness::Ready),
-            ("Progressing Reconciling Deploying Degraded NOT_READY Retrying", Readiness::NotReady),
+            ("True Running Installed", Readiness::Ready),
+            ("Progressing Reconciling Deploying Degraded NOT_READY Retrying Stalled", Readiness::NotReady),
             ("Suspended", Readiness::Paused),
             ("Inactive Retrieved 0/3", Readiness::Unrecognized),
         ] {
