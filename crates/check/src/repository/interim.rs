@@ -4,7 +4,7 @@
 use super::fields::{is_true, spec_of, text};
 use super::references::References;
 use super::sources::{Declared, Source, Written};
-use super::{Context, flux, paths, snapshot};
+use super::{Context, flux, paths, scopes, snapshot};
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::input::place::{self, Place};
@@ -116,6 +116,7 @@ fn objects(
     if old.tool == Tool::Flux && old.requires_namespace && old.object.at(&["spec", "postBuild"]).is_none() {
         build.manifests.iter_mut().for_each(restore_identity);
     }
+    scopes::drop_namespaces(&context.cluster_kinds, &mut build.manifests);
     let allows_empty =
         old.tool != Tool::Argo || is_true(&old.object, &["spec", "syncPolicy", "automated", "allowEmpty"]);
     if build.extent(!generated.is_empty()) == Extent::Failed {

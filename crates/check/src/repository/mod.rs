@@ -144,6 +144,7 @@ struct Context<'a> {
     first_kustomization: String,
     /// The API versions that the files define, and those that they use.
     custom_types: [BTreeSet<String>; 2],
+    /// The previous revision decides these for both, because an object must have one identity.
     cluster_kinds: ClusterKinds,
 }
 
@@ -237,14 +238,10 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         kustomize: kustomize::program(),
         first_kustomization: String::new(),
         custom_types: Default::default(),
-        cluster_kinds: ClusterKinds::new(),
+        cluster_kinds: previous.map(|previous| previous.cluster_kinds.clone()).unwrap_or_default(),
     };
     let (selection, schemas) = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
-    if sources.reviews {
-        let (written, known) = (parsed.iter().flatten().flatten(), previous.map(|it| &it.cluster_kinds));
-        context.cluster_kinds = scopes::cluster_kinds(written, &sources.schemas, known);
-    }
     let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
     let mut removed = Vec::new();
     if sources.reviews && !context.previous.is_empty() {
@@ -316,6 +313,11 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
             input.manifests.iter().chain(&skipped).filter(|it| !it.deployers.iter().all(|it| it.is_unused()));
         read.extend(deployed.filter_map(build::plain_file));
         files = snapshot::take(&context, &read);
+        if previous.is_none() {
+            context.cluster_kinds = scopes::cluster_kinds(input.manifests.iter().chain(&skipped), &sources.schemas);
+        }
+        scopes::drop_namespaces(&context.cluster_kinds, &mut input.manifests);
+        scopes::drop_namespaces(&context.cluster_kinds, &mut skipped);
     }
     Inventory {
         input,
@@ -473,7 +475,6 @@ fn prepare_file(context: &Context<'_>, manifests: &mut [Manifest]) {
     if source.name == file::STANDARD_INPUT {
         helm::locate_piped(manifests);
     }
-    scopes::drop_namespaces(&context.cluster_kinds, manifests);
 }
 
 /// Removes and returns the objects of excluded files, and drops the findings about those files.

@@ -5,25 +5,18 @@ use crate::inventory::ClusterKinds;
 use crate::inventory::servers::defined_type;
 use crate::schemas;
 use object::Value;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// Returns the kinds that are cluster-scoped by each of their CRDs among the files, the schemas and the manager's own.
-/// A later revision learns no further kind, because an object must have one identity in both.
-pub(super) fn cluster_kinds<'a>(
-    written: impl Iterator<Item = &'a Manifest>,
-    schemas: &[PathBuf],
-    previous: Option<&ClusterKinds>,
-) -> ClusterKinds {
-    let mut crds = Vec::from_iter(written.filter_map(|manifest| scope_of(&manifest.value)));
-    let mut kinds = previous.cloned().unwrap_or_else(|| {
-        let supplied = schemas::Sources::read(schemas).manifests.into_iter().map(|manifest| manifest.value);
-        crds.extend(supplied.chain(tenancy::api::definitions().unwrap_or_default()).filter_map(|crd| scope_of(&crd)));
-        crds.iter().map(|(kind, _)| kind.clone()).collect()
-    });
-    for (kind, _) in crds.iter().filter(|(_, is_cluster_scoped)| !is_cluster_scoped) {
-        kinds.remove(kind);
-    }
-    kinds
+/// Returns the kinds that are cluster-scoped by each of their CRDs among some objects, the schemas and the manager's own.
+pub(super) fn cluster_kinds<'a>(manifests: impl Iterator<Item = &'a Manifest>, schemas: &[PathBuf]) -> ClusterKinds {
+    let supplied = schemas::Sources::read(schemas).manifests.into_iter().map(|manifest| manifest.value);
+    let others = supplied.chain(tenancy::api::definitions().unwrap_or_default()).filter_map(|crd| scope_of(&crd));
+    let crds = manifests.filter_map(|manifest| scope_of(&manifest.value)).chain(others);
+    let (cluster_scoped, namespaced): (BTreeSet<_>, BTreeSet<_>) =
+        crds.partition(|(_, is_cluster_scoped)| *is_cluster_scoped);
+    let kinds = |crds: BTreeSet<_>| ClusterKinds::from_iter(crds.into_iter().map(|(kind, _)| kind));
+    &kinds(cluster_scoped) - &kinds(namespaced)
 }
 
 /// Returns the group and the kind that a CRD defines, and whether that kind is cluster-scoped.

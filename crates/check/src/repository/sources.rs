@@ -131,7 +131,6 @@ impl Source<'_> {
             build.manifests.retain(|manifest| !context.is_ignored(&paths::canonical(manifest.file())));
         }
         build.manifests.iter_mut().for_each(|manifest| manifest.default_namespace(namespace));
-        super::scopes::drop_namespaces(&context.cluster_kinds, &mut build.manifests);
         build
     }
 }

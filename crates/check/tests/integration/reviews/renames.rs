@@ -95,7 +95,7 @@ fn a_new_file_that_its_kustomization_omits_is_named() {
 }
 
 #[test]
-#[ignore = "needs kubectl"]
+#[ignore = "needs helm and kubectl"]
 fn a_cluster_scoped_custom_resource_is_the_same_in_any_namespace() {
     let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: a}, spec: {owners: []}}";
     let widget = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a}}";
@@ -109,6 +109,8 @@ fn a_cluster_scoped_custom_resource_is_the_same_in_any_namespace() {
         expect(&report, r#""action":"delete""#, is_deleted);
     }
     let crd = WIDGETS.replace("Namespaced", "Cluster");
+    let files = [("flux.yaml", FLUX), ("apps/a.yaml", widget), CHART, (TEMPLATE, &crd)];
+    expect(&review(&files, &[("flux.yaml", &moved)]), r#""action":"delete""#, false);
     let report = review(&[("flux.yaml", FLUX), ("apps/a.yaml", widget)], &[("apps/crd.yaml", &crd)]);
     expect(&report, r#""action":"delete""#, false);
 }
