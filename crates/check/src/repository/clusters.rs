@@ -243,8 +243,8 @@ impl<'a> Trees<'a> {
     }
 
     /// Returns the roots that start clusters. Where deployers are mostly nested, one that nothing applies is a leftover or
-    /// an example, unless it is a parent, lies beside one, or was deployed before the change. A bootstrap of Flux takes
-    /// precedence over these signs.
+    /// an example, unless it is a parent or lies beside one. A change does not alter that for an existing root, whose
+    /// objects would lose their previous versions. A bootstrap of Flux takes precedence over these signs.
     fn entry_points(&self) -> Vec<&'a Root> {
         let has_nested = |root: &Root| self.below[&root.node].iter().any(|node| self.nested_tool(node).is_some());
         let parents = self.roots.iter().filter(|root| root.is_parent || has_nested(root));
@@ -262,7 +262,7 @@ impl<'a> Trees<'a> {
                 Some(Tool::Flux) if parked.contains(&root.node) && !has_outside_parent => false,
                 Some(_) if directories.contains(&root.file.parent()) => true,
                 Some(_) if self.is_left_out(root) => false,
-                Some(tool) => has_outside_parent || !nested.contains(&tool) || self.was_entry_point(root),
+                Some(tool) => has_outside_parent || self.was_entry_point(root).unwrap_or(!nested.contains(&tool)),
             }
         };
         self.roots.iter().filter(is_entry_point).collect()
@@ -292,9 +292,10 @@ impl<'a> Trees<'a> {
         nested > 0 && 2 * nested >= leaves.len()
     }
 
-    fn was_entry_point(&self, root: &Root) -> bool {
-        let mut deployed = self.context.previous.iter().filter(|old| old.site.is_cluster);
-        deployed.any(|old| old.root_file.as_ref().is_some_and(|file| *file == snapshot::key(self.context, &root.file)))
+    /// Returns whether a root has started a cluster in the previous revision, if that has the root.
+    fn was_entry_point(&self, root: &Root) -> Option<bool> {
+        let key = Some(snapshot::key(self.context, &root.file));
+        self.context.previous.iter().filter(|old| old.root_file == key).map(|old| old.site.is_cluster).max()
     }
 
     /// Returns the nodes of the roots that no bootstrap of Flux is written to apply, if the repository has one. A sibling

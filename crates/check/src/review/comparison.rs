@@ -13,6 +13,7 @@ use crate::inventory::phase::Phase;
 use crate::inventory::servers::defined_type;
 use crate::inventory::{Deployer, Entry, Extent, Operation, Site, Tool, Update};
 use crate::platform;
+use crate::proof::Doubt;
 use crate::repository::fields::list;
 use crate::settings::Settings;
 use object::Value;
@@ -28,6 +29,7 @@ pub(super) fn compare<'a>(review: &Review<'a>, successors: &Successors<'a>, edit
         successors,
         uncompared: HashSet::new(),
         containers: Vec::new(),
+        unlisted: HashSet::new(),
         effects: Effects::default(),
     };
     for uncompared in uncompared::find(review, successors, edits) {
@@ -47,6 +49,8 @@ struct Comparison<'a, 'r> {
     uncompared: HashSet<(&'a Site, String)>,
     /// The Namespaces and CRDs that are deleted, also if they are created again.
     containers: Vec<(&'a Site, &'a Manifest)>,
+    /// The names of the roots with changes that are not listed.
+    unlisted: HashSet<&'a str>,
     effects: Effects<'a>,
 }
 
@@ -337,6 +341,10 @@ impl<'a> Comparison<'a, '_> {
                 loses_data,
                 is_accepted,
             });
+        } else if settings.reviews && self.unlisted.insert(&deployer.top().name) {
+            let message =
+                format!("the changes of {} are not listed: {}", deployer.top().name, Doubt::Unreached.reason());
+            self.effects.findings.push(manifest.finding(Diagnostic::new(Severity::Note, "", message)));
         }
     }
 

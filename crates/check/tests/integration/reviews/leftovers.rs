@@ -98,6 +98,10 @@ fn a_few_nested_deployers_do_not_make_the_others_leftovers() {
         let report = review(&[&nested[..], &apart[..count]].concat(), &[("apps/a.yaml", &invalid)]);
         assert_eq!(severities(&report, "cannot unmarshal"), [expected], "{report}");
     }
+    let report = review(&[&nested[..], &apart[..2]].concat(), &[apart[2], apart[3], ("apps/a.yaml", &invalid)]);
+    assert_eq!(severities(&report, "cannot unmarshal"), ["warning"], "{report}");
+    expect(&report, r#""object":"Deployment/default/web""#, false);
+    assert_eq!(severities(&report, "one.yaml are not listed"), ["note"], "{report}");
     let sibling = application("sibling", "preview");
     let report = review(&[&nested[..], &apart].concat(), &[("previews/b.yaml", &sibling), ("apps/a.yaml", &invalid)]);
     assert_eq!(severities(&report, "cannot unmarshal"), ["error"], "{report}");
