@@ -60,9 +60,6 @@ pub struct Manifest {
     pub(crate) ends_with_revision: bool,
     /// Whether it is a Secret or a ConfigMap whose chart generates other values in each rendering. It is set only for a review.
     pub(crate) has_generated_data: bool,
-    /// Identifies the chart, the values and the absent APIs that it tests, if they yield other objects in each rendering.
-    /// It is set only for a review.
-    pub(crate) random_input: Option<String>,
     /// The names of the generated values that the installation, upgrade or sync that renders it is known to replace.
     pub(crate) regenerated: Vec<String>,
     /// Whether it is a Namespace that Argo CD applies for `managedNamespaceMetadata`, and never deletes.
@@ -181,7 +178,6 @@ impl Manifest {
             is_chart_crd: false,
             ends_with_revision: false,
             has_generated_data: false,
-            random_input: None,
             regenerated: Vec::new(),
             is_untracked: false,
             assumed_apis: Vec::new(),

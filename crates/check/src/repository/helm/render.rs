@@ -87,7 +87,6 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             Rendering { installed: Some(&installed[..]), ..Rendering::new(context, release, version, &release.flags) };
         let reinstalled = (is_random && reads_cluster).then(|| reinstallation.locate().ok()).flatten();
         for manifest in &mut build.manifests {
-            manifest.random_input = build.random_inputs.first().map(|digest| digest.clone() + &unknown_apis.join(","));
             let generated = other_values(manifest, &installed);
             manifest.has_generated_data = !generated.is_empty();
             let copies = reinstalled.iter().flat_map(|other| &other.manifests);
@@ -143,7 +142,7 @@ fn repeated(release: &Release, repetition: u8) -> Vec<String> {
     [&release.flags[..], &[format!("--description={repetition}")]].concat()
 }
 
-/// Clears the generated data of each ConfigMap that differs only by the time of its rendering, and names no credential.
+/// Clears the generated data of each ConfigMap that differs only by the time of its rendering, and not in a credential.
 fn forget_timestamps(context: &Context<'_>, release: &Release, version: Version, build: &mut Build) {
     let without_time = LazyCell::new(|| {
         [1, 2].map(|repetition| {
@@ -153,15 +152,13 @@ fn forget_timestamps(context: &Context<'_>, release: &Release, version: Version,
             rendering.locate().unwrap_or_default().manifests
         })
     });
-    let may_be_dated = |manifest: &&mut Manifest| {
-        manifest.has_generated_data
-            && manifest.kind() == "ConfigMap"
-            && credentials::in_object(&manifest.value).is_empty()
-    };
-    for manifest in build.manifests.iter_mut().filter(may_be_dated) {
+    for manifest in build.manifests.iter_mut().filter(|it| it.has_generated_data && it.kind() == "ConfigMap") {
         let name = manifest.qualified_name();
         let [first, second] = without_time.each_ref().map(|all| all.iter().find(|it| it.qualified_name() == name));
-        if first.zip(second).is_some_and(|(first, second)| passwords(first) == passwords(second)) {
+        let Some((first, second)) = first.zip(second) else { continue };
+        if passwords(first) == passwords(second)
+            && credentials::in_object(&first.value) == credentials::in_object(&manifest.value)
+        {
             manifest.has_generated_data = false;
             manifest.regenerated.clear();
         }
@@ -431,7 +428,10 @@ impl<'a> Rendering<'a> {
         command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
         let (built_in, [defined, used]) = (capabilities::built_in(self.version), &context.custom_types);
         let types = built_in.iter().chain(defined).chain(used.iter().filter(|_| release.owner.is_some()));
-        self.unknown_apis = reads.apis.into_iter().filter(|api| types.clone().all(|known| known != api)).collect();
+        self.unknown_apis = reads.apis.iter().filter(|api| types.clone().all(|known| known != *api)).cloned().collect();
+        // An unrelated CRD must not change the command, or else the cache would not repeat the random values.
+        let types =
+            types.filter(|entry| !reads.is_random || built_in.contains(*entry) || reads.mentions_group_of(entry));
         command.args(types.map(|entry| format!("--api-versions={entry}"))).args(self.flags);
         let mut copies = Vec::new();
         for (index, (name, text)) in layers.into_iter().enumerate() {

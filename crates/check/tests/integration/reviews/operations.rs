@@ -106,7 +106,7 @@ fn an_upgrade_replaces_generated_values_and_dated_names() {
         (PASSWORD.replace("randAlpha 32", "dateInZone `2006` now `UTC`"), true),
         (annotated(PASSWORD, "revision: '{{ .Release.Revision }}'"), true),
         (format!("{CONFIG_MAP}data: {{password: '{date}'}}"), true),
-        (format!("{CONFIG_MAP}data: {{deployed: '{date}'}}"), false),
+        (format!("{CONFIG_MAP}data: {{deployed: '{date}', cacheKey: a}}"), false),
         (format!("{CONFIG_MAP}data: {{deployed: '{date}', cluster: '{{{{ uuidv4 }}}}'}}"), true),
         (settings, true),
         (pod("env: [{name: ENCRYPTION_KEY, value: {{ randAlpha 32 }} }]"), true),
@@ -128,4 +128,25 @@ fn a_change_elsewhere_does_not_replace_random_values() {
     for (edits, is_lost) in [(&[][..], false), (&[("crd.yaml", WIDGETS)], false), (&[values], true)] {
         expect(&review(&files, edits), "data loss", is_lost);
     }
+    let tested = format!("{{{{ if .Capabilities.APIVersions.Has .Values.api }}}}\n{CLAIM}{{{{ end }}}}");
+    let files =
+        [&files[..], &[("chart/templates/b.yaml", &tested), ("chart/values.yaml", "api: example.com/v1")]].concat();
+    expect(&review(&files, &[("crd.yaml", WIDGETS)]), "PersistentVolumeClaim/default/data", true);
+}
+
+#[test]
+#[ignore = "needs helm and kubectl"]
+fn a_kustomization_can_edit_the_objects_of_a_random_chart() {
+    let kustomization = "helmGlobals: {chartHome: ..}\nhelmCharts: [{name: chart, releaseName: shop}]";
+    let files = [
+        CHART,
+        (TEMPLATE, PASSWORD),
+        ("chart/templates/b.yaml", DEPLOYMENT),
+        ("argo.yaml", APPLICATION),
+        ("apps/kustomization.yaml", kustomization),
+    ];
+    let edited = format!("{kustomization}\nimages: [{{name: web, newTag: v2}}]");
+    let report = review(&files, &[("apps/kustomization.yaml", &edited)]);
+    expect(&report, "web:v2", true);
+    expect(&report, "data loss", true);
 }
