@@ -24,8 +24,6 @@ pub(super) struct Reads {
     pub is_random: bool,
     /// The custom APIs whose presence they may test.
     pub apis: BTreeSet<String>,
-    /// The words with a dot in the templates and the values, such as API groups.
-    dotted_words: BTreeSet<String>,
 }
 
 impl Reads {
@@ -40,14 +38,7 @@ impl Reads {
         reads
     }
 
-    /// Returns whether they have the group of an entry of `.Capabilities.APIVersions`.
-    pub fn mentions_group_of(&self, entry: &str) -> bool {
-        entry.split('/').next().is_some_and(|group| self.dotted_words.contains(group))
-    }
-
     fn add_calls(&mut self, text: &str) {
-        let words = text.split(|character: char| !character.is_ascii_alphanumeric() && !".-".contains(character));
-        self.dotted_words.extend(words.filter(|word| word.find('.') > Some(0)).map(str::to_owned));
         self.calls_lookup |= calls(text, |function| function == "lookup");
         self.is_random |= calls(text, |function| function.starts_with("rand") || RANDOM.contains(&function));
     }

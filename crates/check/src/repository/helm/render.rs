@@ -428,10 +428,7 @@ impl<'a> Rendering<'a> {
         command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
         let (built_in, [defined, used]) = (capabilities::built_in(self.version), &context.custom_types);
         let types = built_in.iter().chain(defined).chain(used.iter().filter(|_| release.owner.is_some()));
-        self.unknown_apis = reads.apis.iter().filter(|api| types.clone().all(|known| known != *api)).cloned().collect();
-        // An unrelated CRD must not change the command, or else the cache would not repeat the random values.
-        let types =
-            types.filter(|entry| !reads.is_random || built_in.contains(*entry) || reads.mentions_group_of(entry));
+        self.unknown_apis = reads.apis.into_iter().filter(|api| types.clone().all(|known| known != api)).collect();
         command.args(types.map(|entry| format!("--api-versions={entry}"))).args(self.flags);
         let mut copies = Vec::new();
         for (index, (name, text)) in layers.into_iter().enumerate() {

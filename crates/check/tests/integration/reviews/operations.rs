@@ -125,12 +125,12 @@ fn a_change_elsewhere_does_not_replace_random_values() {
     let application = APPLICATION.replace("path: apps", "path: chart");
     let files = [CHART, (TEMPLATE, PASSWORD), ("argo.yaml", &application)];
     let values = ("chart/values.yaml", "a: b");
-    for (edits, is_lost) in [(&[][..], false), (&[("crd.yaml", WIDGETS)], false), (&[values], true)] {
+    for (edits, is_lost) in [(&[][..], false), (&[("other.yaml", CONFIG_MAP)], false), (&[values], true)] {
         expect(&review(&files, edits), "data loss", is_lost);
     }
-    let tested = format!("{{{{ if .Capabilities.APIVersions.Has .Values.api }}}}\n{CLAIM}{{{{ end }}}}");
-    let files =
-        [&files[..], &[("chart/templates/b.yaml", &tested), ("chart/values.yaml", "api: example.com/v1")]].concat();
+    let tested =
+        format!("{{{{ if .Capabilities.APIVersions.Has (printf `%s.com/v1` `example`) }}}}\n{CLAIM}{{{{ end }}}}");
+    let files = [&files[..], &[("chart/templates/b.yaml", &tested)]].concat();
     expect(&review(&files, &[("crd.yaml", WIDGETS)]), "PersistentVolumeClaim/default/data", true);
 }
 

@@ -185,16 +185,15 @@ fn an_update_with_a_value_from_lookup_or_chance_is_not_proven_to_fail() {
     let live = r#"{{ (lookup "v1" "Secret" "a" "b").type | default (randAlpha 12) }}"#;
     let upgraded = format!("{RELEASE}  values: {{a: b}}");
     for (value, release, expected) in [
-        (live, &*upgraded, Some("warning")),
-        ("{{ randAlpha 12 }}", RELEASE, None),
-        ("{{ randAlpha 12 }}@example.com", RELEASE, Some("warning")),
-        ("{{ randAlpha 12 }}", &upgraded, Some("error")),
+        (live, &*upgraded, "warning"),
+        ("{{ randAlpha 12 }}", RELEASE, "warning"),
+        ("{{ randAlpha 12 }}", &upgraded, "error"),
     ] {
         let template = format!("{CONFIG_MAP}immutable: true\ndata:\n  a: {value}");
-        // A chart that mentions the group of a new CRD is rendered again.
+        // A new CRD is among the capabilities, so the chart is rendered again.
         let edits = [("shop.yaml", release), ("crd.yaml", WIDGETS)];
         let report = review(&[CHART, ("shop.yaml", RELEASE), (TEMPLATE, &template)], &edits);
-        assert_eq!(severities(&report, "immutable"), Vec::from_iter(expected), "{report}");
+        assert_eq!(severities(&report, "immutable"), [expected], "{report}");
     }
 }
 
