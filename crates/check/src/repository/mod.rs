@@ -316,6 +316,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         if previous.is_none() {
             context.cluster_kinds = scopes::cluster_kinds(input.manifests.iter().chain(&skipped), &sources.schemas);
         }
+        scopes::forget_namespaced(&mut context.cluster_kinds, input.manifests.iter().chain(&skipped));
         scopes::drop_namespaces(&context.cluster_kinds, &mut input.manifests);
         scopes::drop_namespaces(&context.cluster_kinds, &mut skipped);
     }

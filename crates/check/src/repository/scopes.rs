@@ -5,24 +5,27 @@ use crate::inventory::ClusterKinds;
 use crate::inventory::servers::defined_type;
 use crate::schemas;
 use object::Value;
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// Returns the kinds that are cluster-scoped by each of their CRDs among some objects, the schemas and the manager's own.
+/// Returns the cluster-scoped kinds among the CRDs of some objects, of the schemas and of the manager.
 pub(super) fn cluster_kinds<'a>(manifests: impl Iterator<Item = &'a Manifest>, schemas: &[PathBuf]) -> ClusterKinds {
     let supplied = schemas::Sources::read(schemas).manifests.into_iter().map(|manifest| manifest.value);
-    let others = supplied.chain(tenancy::api::definitions().unwrap_or_default()).filter_map(|crd| scope_of(&crd));
-    let crds = manifests.filter_map(|manifest| scope_of(&manifest.value)).chain(others);
-    let (cluster_scoped, namespaced): (BTreeSet<_>, BTreeSet<_>) =
-        crds.partition(|(_, is_cluster_scoped)| *is_cluster_scoped);
-    let kinds = |crds: BTreeSet<_>| ClusterKinds::from_iter(crds.into_iter().map(|(kind, _)| kind));
-    &kinds(cluster_scoped) - &kinds(namespaced)
+    let others = supplied.chain(tenancy::api::definitions().unwrap_or_default());
+    let own = manifests.filter_map(|manifest| kind_of_scope(&manifest.value, "Cluster"));
+    own.chain(others.filter_map(|crd| kind_of_scope(&crd, "Cluster"))).collect()
 }
 
-/// Returns the group and the kind that a CRD defines, and whether that kind is cluster-scoped.
-fn scope_of(crd: &Value) -> Option<((String, String), bool)> {
-    let (group, kind) = defined_type(crd)?;
-    Some(((group.to_owned(), kind.to_owned()), crd.str_at(&["spec", "scope"]) == Some("Cluster")))
+/// Removes the kinds that any CRD among some objects defines as namespaced.
+pub(super) fn forget_namespaced<'a>(kinds: &mut ClusterKinds, manifests: impl Iterator<Item = &'a Manifest>) {
+    for kind in manifests.filter_map(|manifest| kind_of_scope(&manifest.value, "Namespaced")) {
+        kinds.remove(&kind);
+    }
+}
+
+/// Returns the group and the kind that a CRD of a scope defines.
+fn kind_of_scope(crd: &Value, scope: &str) -> Option<(String, String)> {
+    let (group, kind) = defined_type(crd).filter(|_| crd.str_at(&["spec", "scope"]) == Some(scope))?;
+    Some((group.to_owned(), kind.to_owned()))
 }
 
 /// Removes the namespace from the objects of these kinds.

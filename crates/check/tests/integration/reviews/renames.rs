@@ -111,6 +111,8 @@ fn a_cluster_scoped_custom_resource_is_the_same_in_any_namespace() {
     let crd = WIDGETS.replace("Namespaced", "Cluster");
     let files = [("flux.yaml", FLUX), ("apps/a.yaml", widget), CHART, (TEMPLATE, &crd)];
     expect(&review(&files, &[("flux.yaml", &moved)]), r#""action":"delete""#, false);
-    let report = review(&[("flux.yaml", FLUX), ("apps/a.yaml", widget)], &[("apps/crd.yaml", &crd)]);
+    let files = [("flux.yaml", FLUX), ("apps/a.yaml", widget), ("apps/crd.yaml", &crd)];
+    expect(&review(&files, &[("apps/crd.yaml", WIDGETS)]), "namespace not specified", false);
+    let report = review(&files[..2], &files[2..]);
     expect(&report, r#""action":"delete""#, false);
 }
