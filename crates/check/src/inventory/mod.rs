@@ -33,6 +33,7 @@ pub(crate) use turn::Stage;
 
 use crate::coverage::Coverage;
 use crate::finding::Finding;
+use crate::input::origin::Origin;
 use crate::input::{HelmOutput, Input, Manifest, files, is_namespaced, type_of};
 use crate::secrets::Secrets;
 use object::Value;
@@ -146,6 +147,11 @@ impl Entry<'_> {
         manifest.has_generated_data
             && self.remains(false)
             && (is_meant_once || !deployer.deletes_hook(&manifest.value, Operation::Upgrade))
+    }
+
+    /// Returns whether its file is a root.
+    pub fn is_applied_by_hand(&self) -> bool {
+        self.deployer.tool == Tool::User && matches!(self.manifest.origin, Origin::File)
     }
 
     /// Returns `Some` if the object stands for a `helm upgrade` that the user runs. A known deployer takes precedence.

@@ -30,6 +30,8 @@ impl<'a> Revision<'a> {
 pub(crate) struct Pairing<'a> {
     /// For each current entry, the position of its previous one.
     pub previous: Vec<Option<usize>>,
+    /// The positions of each added entry and of a different version of it among the leftovers that the change removes.
+    pub adopted: Vec<(usize, usize)>,
     /// The positions of the previous entries that have a current one.
     paired: HashSet<usize>,
     /// The current name of each previous site that has another one now.
@@ -116,6 +118,14 @@ impl<'a> Pairing<'a> {
             }
         }
         pairing.paired = pairing.previous.iter().flatten().copied().collect();
+        for (position, entry) in new.entries.iter().enumerate().filter(|(at, _)| pairing.previous[*at].is_none()) {
+            let is_adopted = |before: &&usize| {
+                let Entry { manifest, deployer, .. } = old.entries[**before];
+                deployer.is_unreached() && !pairing.paired.contains(before) && manifest.value != entry.manifest.value
+            };
+            let leftover = by_identity.get(&key(entry)).and_then(|namesakes| namesakes.iter().find(is_adopted));
+            pairing.adopted.extend(leftover.filter(|_| !entry.deployer.is_unreached()).map(|it| (position, *it)));
+        }
         pairing.find_syncs(old, new);
         pairing
     }
@@ -201,9 +211,7 @@ impl<'a> Pairing<'a> {
 /// kustomization is no successor of the object that it used to define. One that the user applied by hand still is, unless
 /// a kustomization beside it now omits it.
 fn may_succeed(before: &Entry, after: &Entry, new: Revision) -> bool {
-    let is_plain_root = |Entry { manifest, deployer, .. }: &Entry| {
-        deployer.tool == Tool::User && !deployer.site.is_cluster && matches!(manifest.origin, Origin::File)
-    };
+    let is_plain_root = |entry: &Entry| entry.is_applied_by_hand() && !entry.deployer.site.is_cluster;
     let is_omitted = |file: &PathBuf| {
         let mut beside = KUSTOMIZATIONS.iter().map(|name| file.with_file_name(name));
         beside.any(|kustomization| new.deployers.iter().any(|deployer| deployer.files.contains(&kustomization)))

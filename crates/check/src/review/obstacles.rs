@@ -101,7 +101,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     findings
 }
 
-/// Reports a new object that nothing deploys, although it lies beside a deployed one.
+/// Reports a new object that nothing deploys, although it lies beside one that a kustomization or a deployer has.
 fn unlisted_file(review: &Review, added: &Entry) -> Option<Finding> {
     let is_namesake =
         |old: &Entry| (old.manifest.kind(), old.manifest.name()) == (added.manifest.kind(), added.manifest.name());
@@ -109,7 +109,8 @@ fn unlisted_file(review: &Review, added: &Entry) -> Option<Finding> {
         return None;
     }
     let directory = Path::new(added.manifest.file()).parent();
-    let mut in_use = review.new.entries.iter().filter(|entry| !entry.deployer.is_unreached());
+    let mut in_use =
+        review.new.entries.iter().filter(|entry| !entry.deployer.is_unreached() && !entry.is_applied_by_hand());
     in_use.find(|entry| Path::new(entry.manifest.file()).parent() == directory)?;
     let is_accepted = is_accepted(review.settings, added.manifest, &added.deployer.site);
     let severity = if is_accepted { Severity::Note } else { Severity::Warning };

@@ -1,5 +1,6 @@
 //! Validates the entries of an inventory, and locates the results in its files.
 
+mod adoption;
 mod alternatives;
 mod interim;
 mod requests;
@@ -209,6 +210,9 @@ impl<'a> Check<'a> {
                     self.send(old_entries, old_entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
                 old_unchecked =
                     baseline::excuse_objects(&mut judged, &self.judge(old, responses, None), &review, &pairing);
+            }
+            if settings.reviews {
+                self.review_adoptions([old, new], &pairing, &mut judged, runner)?;
             }
             self.review_interim(&review, edits, version, &mut effects, &mut judged, runner)?;
             baseline::merge_findings(&mut findings, &previous.input.findings, settings);

@@ -107,3 +107,26 @@ fn a_few_nested_deployers_do_not_make_the_others_leftovers() {
     assert_eq!(severities(&report, "cannot unmarshal"), ["error"], "{report}");
     expect(&report, "data loss", false);
 }
+
+#[test]
+fn an_adopted_leftover_is_validated_as_an_update() {
+    let application = |name: &str, path: &str| {
+        APPLICATION.replace("name: shop", &format!("name: {name}")).replace("path: apps", &format!("path: {path}"))
+    };
+    let (parent, child) = (application("parent", "children"), application("child", "child"));
+    let nested = [("top/a.yaml", &*parent), ("children/a.yaml", &child), ("child/a.yaml", CONFIG_MAP)];
+    let old = repository(&[&nested[..], &[("own/a.yaml", APPLICATION), ("apps/a.yaml", DEPLOYMENT)]].concat());
+    for (from, to, expected) in [("app: web", "app: shop", &["warning"][..]), ("image: web", "image: shop", &[])] {
+        let edited = DEPLOYMENT.replace(from, to);
+        let new = repository(&[&nested[..], &[("children/b.yaml", APPLICATION), ("apps/a.yaml", &edited)]].concat());
+        let report = compare(old.path(), new.path());
+        assert_eq!(severities(&report, "immutable"), expected, "{report}");
+    }
+}
+
+#[test]
+fn a_new_file_beside_one_that_is_applied_by_hand_needs_no_kustomization() {
+    let project = "{apiVersion: argoproj.io/v1alpha1, kind: AppProject, metadata: {name: a, namespace: argocd}}";
+    let report = review(&[("argo/a.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)], &[("argo/b.yaml", project)]);
+    expect(&report, r#""severity":"warning""#, false);
+}
