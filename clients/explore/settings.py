@@ -119,6 +119,17 @@ def reconcile(database: Json) -> None:
         send("POST", CONFIG_MAPS, {"metadata": {"name": f"{'shared' if 'shares-peers' in BUGS and name != 'db' else name}-peers"}}, tolerated=409)
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
         send("PUT", f"{CONFIG_MAPS}/{name}", body)
+    if "creates-backup" in BUGS:
+        if backup_settings := database["spec"].get("backup"):
+            send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}, "data": backup_settings}, tolerated=409)
+        elif find(f"{CONFIG_MAPS}/backup"):
+            send("DELETE", f"{CONFIG_MAPS}/backup")
+    if "copies-if-changed" in BUGS:
+        copy = {"metadata": {"name": "copy", "ownerReferences": [owner]}, "data": {"level": data.get("level", "")}}
+        if not find(f"{CONFIG_MAPS}/copy"):
+            send("POST", CONFIG_MAPS, copy)
+        elif data.get("level") != old.get("level"):
+            send("PUT", f"{CONFIG_MAPS}/copy", copy)
     if "one-replica" in BUGS:
         is_valid = data["replicas"] == "1"
         if is_valid and not ("forgets-child" in BUGS and old):

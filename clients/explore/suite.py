@@ -297,8 +297,7 @@ def test_rejected_work_after_a_generated_edit_is_no_result(work: Path) -> None:
 
 
 def test_a_made_up_word_that_a_child_rejects_is_only_inconclusive(work: Path) -> None:
-    crd = with_switches(work)
-    (work / "crd.yaml").write_text((work / "crd.yaml").read_text().replace("{replicas: ", "{mode: {type: string}, replicas: "))
+    crd = with_field(work, "mode: {type: string}")
     report = json.loads(explore(work, 0, crd, "--operator=./settings.py", "--edits=2", "small.yaml", "-ojson").stdout)
     assert report["fields"] == {"Database:spec.mode": "inconclusive", "Database:spec.replicas": "applied"}, report
 
@@ -354,6 +353,28 @@ def test_an_edit_that_adds_an_object_gets_stale_restarts_although_another_comes_
     [finding] = json.loads(explore(work, 1, *arguments).stdout)["findings"]
     expect(finding["summary"], "PersistentVolumeClaim default/db-1 is deleted")
     expect(" ".join(finding["history"]), "with spec.replicas=2", "older view")
+
+
+def with_field(work: Path, field: str) -> str:
+    """Returns the flag for a CRD that also has a field, and requires the replicas."""
+    flag = with_switches(work)
+    (work / "crd.yaml").write_text((work / "crd.yaml").read_text().replace("{replicas: ", f"{{{field}, replicas: "))
+    return flag
+
+
+def test_an_object_that_an_edit_adds_is_updated_by_another(work: Path) -> None:
+    crd = with_field(work, "backup: {type: object, properties: {bucket: {type: string}}}")
+    report = json.loads(explore(work, 1, crd, "--operator=./settings.py creates-backup", "--edits=2", "small.yaml", "-ojson").stdout)
+    [finding] = report["findings"]
+    expect(finding["summary"], "ConfigMap default/backup", "data.bucket", "without any fault")
+    assert report["fields"]["Database:spec.backup.bucket"] == "finding", report
+    explore(work, 1, crd, "--replay", finding["replay"])
+
+
+def test_an_edit_that_writes_two_objects_gets_crashes_although_another_comes_first(work: Path) -> None:
+    arguments = [with_field(work, "level: {type: string}"), "--operator=./settings.py copies-if-changed", "--edits=2", "small.yaml", "-ojson"]
+    [finding] = json.loads(explore(work, 1, *arguments).stdout)["findings"]
+    expect(finding["summary"], "ConfigMap default/copy", "data.level", "is killed")
 
 
 def explore_project(work: Path, code: int, samples: dict[str, str], *arguments: str, **tools: str) -> subprocess.CompletedProcess[str]:

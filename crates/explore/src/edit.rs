@@ -20,8 +20,13 @@ pub(crate) struct Edit {
 }
 
 impl Edit {
-    /// Returns whether it sets a string about which the schema says nothing, to a word that may be invalid there.
+    /// Returns whether it sets a value that only the schema has to accept: a word about which that says nothing, or an
+    /// item without fields.
     pub fn is_guess(&self, word: &str) -> bool {
+        let is_item = self.field.last().is_some_and(|key| key.parse::<usize>().is_ok());
+        if self.value.as_ref().is_some_and(|value| has_blank_item(value, is_item)) {
+            return true;
+        }
         let key = self.field.last().map_or("", String::as_str);
         let mut fields = self.value.iter().flat_map(|value| flatten(value, |_| false));
         // Any word is valid in an entry of its own, such as a label.
@@ -33,6 +38,17 @@ impl Edit {
         let fields = self.value.iter().flat_map(|value| flatten(value, |_| false));
         let mut paths = fields.map(|(path, _)| format!("{}{path}", self.field.join(".")).to_lowercase());
         paths.any(|path| path.contains("pause") || path.contains("suspend"))
+    }
+
+    /// Returns one edit with the effect of this one and then another, if that changes a part of this one's value.
+    pub fn followed_by(&self, next: &Edit) -> Option<Edit> {
+        let mut value = self.value.clone()?;
+        let part = next.field.strip_prefix(&self.field[..])?.iter().try_fold(&mut value, |value, key| match value {
+            Value::Array(list) => list.get_mut(key.parse::<usize>().ok()?),
+            value => Some(value.as_object_mut()?.entry(key).or_insert(Value::Null)),
+        })?;
+        *part = next.value.clone()?;
+        Some(Edit { value: Some(value), ..self.clone() })
     }
 
     /// Returns the edited object.
@@ -77,6 +93,14 @@ pub(crate) fn to_json(manifest: &object::Value) -> Value {
 }
 
 /// Writes a phrase that can follow the name of a file.
+fn has_blank_item(value: &Value, is_item: bool) -> bool {
+    match value {
+        Value::Array(list) => list.iter().any(|item| has_blank_item(item, true)),
+        Value::Object(fields) => is_item && fields.is_empty() || fields.values().any(|it| has_blank_item(it, false)),
+        _ => false,
+    }
+}
+
 impl fmt::Display for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {
@@ -108,6 +132,27 @@ mod tests {
             let edit = Edit { kind: String::new(), name: String::new(), field, value };
             assert_eq!(edit.apply(&manifest).ok().map(|it| to_json(&it)["spec"].clone()), expected, "{edit}");
         }
+    }
+
+    fn edit(field: &str, value: Value) -> Edit {
+        let field = field.split('.').map(str::to_owned).collect();
+        Edit { kind: String::new(), name: String::new(), field, value: Some(value) }
+    }
+
+    #[test]
+    fn only_an_edit_within_a_value_can_follow_it() {
+        let first = edit("spec.a", json!({"b": 1}));
+        for (field, expected) in [("spec.a.b", json!({"b": 2})), ("spec.a.c", json!({"b": 1, "c": 2}))] {
+            assert_eq!(first.followed_by(&edit(field, json!(2))), Some(edit("spec.a", expected)));
+        }
+        assert_eq!(first.followed_by(&edit("spec.b", json!(2))), None);
+    }
+
+    #[test]
+    fn an_item_without_fields_is_a_guess() {
+        assert!(edit("spec.envFrom", json!([{}])).is_guess("word"));
+        assert!(edit("spec.envFrom.1", json!({})).is_guess("word"));
+        assert!(!edit("spec.metrics", json!({})).is_guess("word"));
     }
 
     #[test]

@@ -46,6 +46,8 @@ fn first_rank(planned: &Planned<'_>) -> Rank {
         Fault::Crash { write } if *step > 0 && !early_step => match (write.verb.as_str(), write.resource.as_str()) {
             // A deleted object cannot be read again, and generated values such as a key and its certificate must match.
             ("delete", _) | ("create", "secrets") => 0,
+            // A restarted operator can no longer see that the settings have changed, and may not roll their Pods.
+            (_, "configmaps" | "secrets") if is_edit(*step) => 0,
             ("create", _) => 1,
             _ => planned.rank + 2,
         },
@@ -109,6 +111,14 @@ mod tests {
     fn only_the_most_promising_extra_perturbations_precede_the_needed_ones() {
         let ranks = reranked(vec![(4, 0, crash("db-0")), (4, 1, crash("db-1")), (1, 9, Fault::Downtime {})]);
         assert!(ranks[0] < ranks[2] && ranks[2] < ranks[1], "{ranks:?}");
+    }
+
+    #[test]
+    fn a_crash_after_edited_settings_comes_first() {
+        let update = |resource: &str| Fault::Crash {
+            write: Point { verb: "update".into(), resource: resource.into(), object: None, nth: 1 },
+        };
+        assert_eq!(reranked(vec![(2, 3, update("configmaps")), (2, 3, update("deployments"))]), [0, 5]);
     }
 
     #[test]

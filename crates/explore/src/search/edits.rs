@@ -6,19 +6,24 @@ use crate::generate::{self, Candidate};
 use crate::recording::Recording;
 use crate::reference;
 use crate::rig::Rejection;
-use crate::scenario::{Action, Sequence, Step};
+use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Id, Symptom};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, inputs};
+use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// How often edits are selected. Each further round replaces those that were rejected, which have tested nothing.
 const ROUNDS: usize = 3;
+/// The number of edits of a value that the sample lacks, and for which the operator creates objects.
+const SEQUELS: usize = 2;
 
 /// A generated edit of an object that one of the user's steps applies.
 struct Case {
     /// The index of that step.
     sample: usize,
+    /// An edit of the same field that comes first, and to which the revert returns.
+    earlier: Option<Edit>,
     candidate: Candidate,
 }
 
@@ -27,11 +32,13 @@ struct Tried {
     coverage: Coverage,
     /// For each of the two steps up to the first that is not known to be right, the objects that it creates or deletes.
     turnover: Vec<BTreeSet<(Id, bool)>>,
+    /// The resource of each object that the operator writes after the edit, other than the edited ones.
+    written: Vec<String>,
 }
 
 impl From<Coverage> for Tried {
     fn from(coverage: Coverage) -> Tried {
-        Tried { coverage, turnover: Vec::new() }
+        Tried { coverage, turnover: Vec::new(), written: Vec::new() }
     }
 }
 
@@ -55,11 +62,7 @@ impl History<'_> {
             let counted = tried.iter().filter(|it| it.coverage != Coverage::Rejected).count();
             let remaining = &cases[tried.len()..];
             let round = &remaining[..remaining.len().min(search.checks.edits - counted)];
-            tried.extend(search.in_parallel(round, |case| {
-                let result = if self.is_late() { Coverage::Untried.into() } else { self.try_edit(case)? };
-                self.cover(&case.candidate, result.coverage);
-                Ok(result)
-            })?);
+            tried.extend(self.try_cases(round)?);
         }
         let results: Vec<Coverage> = tried.iter().map(|result| result.coverage).collect();
         if !results.is_empty() && results.iter().all(|result| *result == Coverage::Rejected) {
@@ -69,24 +72,62 @@ impl History<'_> {
         if let Some(doubt) = edit_shortfall(&results) {
             search.outcome.lock().doubt(doubt, &search.checks.accept);
         }
+        if self.try_cases(&self.sequels(&cases, &tried)?)?.iter().any(|it| it.coverage == Coverage::Untried) {
+            search.warn("not every object that an edit adds was updated by another edit; raise --time".to_owned());
+        }
         let right = cases.iter().zip(&tried).filter(|(_, result)| deletes && !result.turnover.is_empty());
         search.in_parallel(&Vec::from_iter(right), |(case, _)| self.try_deletion(case))?;
         self.sequences(&cases, &tried)
     }
 
+    fn try_cases(&self, cases: &[Case]) -> Result<Vec<Tried>, Error> {
+        self.search.in_parallel(cases, |case| {
+            let result = if self.is_late() { Coverage::Untried.into() } else { self.try_edit(case)? };
+            self.cover(&case.candidate, result.coverage);
+            Ok(result)
+        })
+    }
+
+    /// Returns further edits of each value that makes the operator create other objects than the earlier ones. Its
+    /// revert deletes those objects, so nothing else updates them.
+    fn sequels(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Case>, Error> {
+        let mut created = BTreeSet::new();
+        let mut sequels = Vec::new();
+        for (case, result) in cases.iter().zip(tried).filter(|(_, result)| result.coverage == Coverage::Applied) {
+            let known = created.len();
+            created.extend(result.turnover.iter().take(1).flatten().filter(|(_, is_created)| *is_created));
+            let Some(first) = case.candidate.edit.as_ref().filter(|_| created.len() > known) else { continue };
+            let edited = self.given.sequence.actions[case.sample].edited(first)?;
+            let own = edited.manifests.iter().filter(|it| it.id.kind == first.kind && it.id.name == first.name);
+            let mut candidates = Vec::from_iter(own.flat_map(|manifest| self.candidates(manifest).unwrap_or_default()));
+            candidates.sort_by_key(|candidate| candidate.rank);
+            let sequel = |candidate: Candidate| {
+                // A switch may only turn the objects off again.
+                let next = candidate.edit.as_ref().filter(|next| !matches!(next.value, Some(Value::Bool(_))))?;
+                let candidate = Candidate { edit: Some(first.followed_by(next)?), ..candidate };
+                Some(Case { sample: case.sample, earlier: Some(first.clone()), candidate })
+            };
+            sequels.extend(candidates.into_iter().filter_map(sequel).take(SEQUELS));
+        }
+        Ok(sequels)
+    }
+
     /// Selects the first effective edit for all faults. Each edit that creates or deletes another object than the
-    /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data. Every
-    /// effective edit follows an upgrade.
+    /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data. So does,
+    /// without its revert, each edit that writes another combination of objects, between which the operator can crash.
+    /// Every effective edit follows an upgrade.
     fn sequences(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Sequence>, Error> {
         let first = tried.iter().position(|result| result.coverage == Coverage::Applied);
-        let mut covered = BTreeSet::new();
+        let (mut covered, mut combinations) = (BTreeSet::new(), BTreeSet::new());
         let mut sequences = Vec::new();
         for (index, (case, result)) in cases.iter().zip(tried).enumerate() {
             let known = covered.len();
             covered.extend(result.turnover.iter().flatten());
             let is_new = covered.len() > known;
-            let follows_upgrade = self.search.checks.upgrade_from.is_some() && result.coverage == Coverage::Applied;
-            if !is_new && !follows_upgrade && Some(index) != first {
+            let is_applied = result.coverage == Coverage::Applied;
+            let is_divisible = is_applied && result.written.len() > 1 && combinations.insert(&result.written);
+            let follows_upgrade = is_applied && self.search.checks.upgrade_from.is_some();
+            if !is_new && !is_divisible && !follows_upgrade && Some(index) != first {
                 continue;
             }
             let mut actions = self.steps(case)?;
@@ -104,14 +145,10 @@ impl History<'_> {
     /// Returns the edits of each custom resource, in the first step that applies it.
     fn cases(&self) -> Vec<Case> {
         let actions = &self.given.sequence.actions;
-        let runs = self.given.runs.read_recursive();
-        let secrets = reference::secrets(&runs);
-        let is_confidential = |text: &str| !secrets.found_in(&text.into()).is_empty();
         let mut cases = Vec::new();
         for (index, action) in actions.iter().enumerate().filter(|(_, it)| matches!(it.step, Step::Apply(_))) {
             for manifest in &action.manifests {
-                let manifests = self.search.runner.setup.iter().chain(actions).flat_map(|it| &it.manifests);
-                let Some(schema) = generate::schema(manifest, manifests) else { continue };
+                let Some(candidates) = self.candidates(manifest) else { continue };
                 if actions[..index].iter().any(|earlier| earlier.declares(&manifest.id)) {
                     continue;
                 }
@@ -120,23 +157,34 @@ impl History<'_> {
                         .warn(format!("{} was not edited, because a command changes objects before it", manifest.id));
                     continue;
                 }
-                let candidates = generate::candidates(manifest, &schema, self.search.checks.seed, &is_confidential);
-                cases.extend(candidates.into_iter().map(|candidate| Case { sample: index, candidate }));
+                cases.extend(candidates.into_iter().map(|candidate| Case { sample: index, earlier: None, candidate }));
             }
         }
         cases
     }
 
-    /// Returns the steps that prepare the sample, followed by the edit.
+    /// Returns the possible edits of a manifest, if its CRD is known.
+    fn candidates(&self, manifest: &Manifest) -> Option<Vec<Candidate>> {
+        let actions = self.search.runner.setup.iter().chain(&self.given.sequence.actions);
+        let schema = generate::schema(manifest, actions.flat_map(|action| &action.manifests))?;
+        let secrets = reference::secrets(&self.given.runs.read_recursive());
+        let is_confidential = |text: &str| !secrets.found_in(&text.into()).is_empty();
+        Some(generate::candidates(manifest, &schema, self.search.checks.seed, &is_confidential))
+    }
+
+    /// Returns the steps that prepare the sample, followed by the edits.
     fn steps(&self, case: &Case) -> Result<Vec<Action>, Error> {
         let mut actions = inputs::around(&self.given.sequence.actions[..self.given.declarative_steps()], case.sample);
-        actions.extend(case.candidate.edit.as_ref().map(|edit| actions[case.sample].edited(edit)).transpose()?);
+        for edit in case.earlier.iter().chain(&case.candidate.edit) {
+            actions.push(actions[case.sample].edited(edit)?);
+        }
         Ok(actions)
     }
 
     fn try_edit(&self, case: &Case) -> Result<Tried, Error> {
         let mut actions = self.steps(case)?;
-        actions.push(actions[case.sample].clone());
+        let original = if case.earlier.is_some() { actions.len() - 2 } else { case.sample };
+        actions.push(actions[original].clone());
         let run = self.run(&actions)?;
         let (coverage, right_steps) = self.judge_edit(case, &actions, &run)?;
         if coverage == Coverage::Inconclusive {
@@ -147,7 +195,14 @@ impl History<'_> {
             self.search.note_missing_references(&run);
         }
         let steps = (actions.len() - 1..).take(right_steps);
-        Ok(Tried { coverage, turnover: steps.map(|step| reference::turnover(&run, step)).collect() })
+        let writes = run.activities.get(actions.len() - 1).into_iter().flat_map(|activity| &activity.writes);
+        let others = writes.filter(|write| !actions[case.sample].declares(&write.id));
+        let written = BTreeSet::from_iter(others.map(|write| (&write.resource, &write.id)));
+        Ok(Tried {
+            coverage,
+            turnover: steps.map(|step| reference::turnover(&run, step)).collect(),
+            written: written.into_iter().map(|(resource, _)| resource.clone()).collect(),
+        })
     }
 
     /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner.
@@ -214,7 +269,7 @@ impl History<'_> {
                 return Ok((Coverage::Untried, 0));
             }
             let mut comparison = self.compare(&actions[..step], run, SAMPLES)?;
-            // The operator has passed on a made-up word where the server knows only some. That tests nothing.
+            // The operator has passed on a made-up value that the server does not accept. That tests nothing.
             if let Comparison::Impossible(failure) = &mut comparison
                 && case.candidate.edit.as_ref().is_some_and(|edit| edit.is_guess(generate::WORD))
                 && failure.unresolved.iter().any(Rejection::is_invalid)
@@ -238,7 +293,7 @@ impl History<'_> {
                 Comparison::Impossible(Failure { symptoms, unresolved }) => {
                     match symptoms.first().filter(|it| !it.is_rejected_step()) {
                         Some(symptom) => {
-                            let mut direct = actions[..edit_step - 1].to_vec();
+                            let mut direct = actions[..edit_step - 1 - usize::from(case.earlier.is_some())].to_vec();
                             direct[case.sample] = actions[step - 1].clone();
                             return Ok((self.judge_failure(&direct, run, symptom)?, 0));
                         }
