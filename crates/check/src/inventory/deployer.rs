@@ -215,19 +215,22 @@ impl Deployer {
         self.is_set(path) || self.is_unknown(path)
     }
 
-    /// Returns whether a sync option, such as `Force`, is true or unknown for one of its objects.
-    pub(super) fn may_enable_option(&self, object: &Value, name: &str) -> bool {
+    /// Returns whether the sync option `Replace` is true or unknown for one of its objects.
+    pub(super) fn may_replace(&self, object: &Value) -> bool {
         let own = list(&self.object, &["spec", "syncPolicy", "syncOptions"]).iter().filter_map(Value::as_str);
-        let enabled = format!("{name}=true");
-        own.chain(self.options_of_operation()).chain(argo_options(object)).any(|option| may_equal(option, &enabled))
-            || self.unknown_patch.as_ref().is_some_and(|patch| patch.contains(&format!("{name}=")))
+        own.chain(self.options_of_operation()).chain(argo_options(object)).any(|it| may_equal(it, "Replace=true"))
+            || self.unknown_patch.as_ref().is_some_and(|patch| patch.contains("Replace="))
     }
 
-    /// Returns the options of the sync that the `operation` of an Application starts. Its strategy can imply one.
+    /// Like [`Self::may_replace`], for `Force`. Argo CD does not read that among the options of an Application.
+    pub(super) fn may_force(&self, object: &Value) -> bool {
+        let is_forced = |strategy| self.may_be_set(&["operation", "sync", "syncStrategy", strategy, "force"]);
+        ["apply", "hook"].into_iter().any(is_forced) || argo_options(object).any(|it| may_equal(it, "Force=true"))
+    }
+
+    /// Returns the options of the sync that the `operation` of an Application starts.
     pub(super) fn options_of_operation(&self) -> impl Iterator<Item = &str> {
-        let is_forced = |strategy| self.is_set(&["operation", "sync", "syncStrategy", strategy, "force"]);
-        let force = ["apply", "hook"].into_iter().any(is_forced).then_some("Force=true");
-        list(&self.object, &["operation", "sync", "syncOptions"]).iter().filter_map(Value::as_str).chain(force)
+        list(&self.object, &["operation", "sync", "syncOptions"]).iter().filter_map(Value::as_str)
     }
 
     pub fn has_sync_option(&self, option: &str) -> bool {

@@ -1,6 +1,7 @@
 //! The objects that a deployer deletes.
 
 use super::hook::is_helm_hook;
+use super::request::is_updated_in_place;
 use super::{Deployer, Entry, Method, Opaque, Operation, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
 use crate::repository::fields::text;
@@ -118,10 +119,17 @@ impl Deployer {
                 _ => "it is a hook that each update deletes and creates again",
             });
         }
-        let is_replaced = self.request_for(new) == Request { method: Method::Replace, update: Update::Force };
-        let is_synced = old != new || !self.skips_unchanged();
-        (is_replaced && is_synced)
-            .then_some("Replace=true with Force=true deletes it and creates it again in each sync")
+        if old == new && self.skips_unchanged() {
+            return None;
+        }
+        if self.request_for(new) == (Request { method: Method::Replace, update: Update::Force }) {
+            return Some("Replace=true with Force=true deletes it and creates it again in each sync");
+        }
+        let in_either = |option: fn(&Self, &Value) -> bool| option(self, old) || option(self, new);
+        let is_replaced = self.tool == Tool::Argo && in_either(Self::may_replace) && in_either(Self::may_force);
+        (is_replaced && !is_updated_in_place(new)).then_some(
+            "Argo CD also reads Replace=true and Force=true from the live object, so the next sync deletes it and creates it again",
+        )
     }
 
     /// Returns why an object is deleted if a sync, an installation or an upgrade fails, whatever the cause of the failure is.

@@ -84,8 +84,8 @@ impl Deployer {
     pub fn skips_unchanged(&self) -> bool {
         const OPTION: &str = "ApplyOutOfSyncOnly=true";
         // An operation does not inherit the options of the sync policy.
-        let own = Vec::from_iter(self.options_of_operation());
-        self.has_sync_option(OPTION) && (own.is_empty() || own.contains(&OPTION))
+        let has_operation = self.object.at(&["operation", "sync"]).is_some();
+        self.has_sync_option(OPTION) && (!has_operation || self.options_of_operation().any(|option| option == OPTION))
     }
 
     /// Returns whether an object is marked in the way that the tool documents for a patch of an existing object.
@@ -109,10 +109,11 @@ impl Deployer {
 
     pub(super) fn request_for(&self, object: &Value) -> Request {
         let has_option = |option| self.has_sync_option(option) || has_argo_option(object, option);
-        let may_enable = |name| self.may_enable_option(object, name);
         let method = match self.tool {
             Tool::Flux => Method::ServerSide,
-            Tool::Argo if has_option("Replace=true") || may_enable("Replace") && may_enable("Force") => Method::Replace,
+            Tool::Argo if has_option("Replace=true") || self.may_replace(object) && self.may_force(object) => {
+                Method::Replace
+            }
             Tool::Argo if has_argo_option(object, "ServerSideApply=false") => Method::ClientSide,
             Tool::Argo if has_option("ServerSideApply=true") => Method::ServerSide,
             Tool::Argo => Method::ClientSide,
@@ -124,15 +125,12 @@ impl Deployer {
             Tool::Flux if self.may_be_set(&["spec", "force"]) || may_have_flux_option(object, "force", "enabled") => {
                 Update::Force
             }
-            // Argo CD replaces a CRD or a Namespace with an ordinary update, because of the objects in it.
-            Tool::Argo if method == Method::Replace && (is_crd(object) || type_of(object).2 == "Namespace") => {
-                Update::Patch
-            }
+            Tool::Argo if method == Method::Replace && is_updated_in_place(object) => Update::Patch,
             // It first runs `kubectl auth reconcile`, which recreates a binding whose role has changed.
             Tool::Argo if method != Method::Replace && type_of(object).0 == "rbac.authorization.k8s.io" => {
                 Update::Force
             }
-            Tool::Argo if may_enable("Force") && method != Method::ServerSide => Update::Force,
+            Tool::Argo if self.may_force(object) && method != Method::ServerSide => Update::Force,
             _ => Update::Patch,
         };
         Request { method, update }
@@ -148,4 +146,9 @@ impl Deployer {
             Tool::User | Tool::Flux | Tool::ArgoSet => true,
         }
     }
+}
+
+/// Returns whether Argo CD replaces an object with an ordinary update, because of the objects in it.
+pub(super) fn is_updated_in_place(object: &Value) -> bool {
+    is_crd(object) || type_of(object).2 == "Namespace"
 }

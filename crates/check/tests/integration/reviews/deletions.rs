@@ -96,7 +96,7 @@ fn an_autoscaler_can_scale_claims_away() {
 
 #[test]
 fn a_recreated_deployer_deletes_its_objects() {
-    let parent = parent().replace("syncPolicy: {", "syncPolicy: {syncOptions: [Replace=true, Force=true], ");
+    let parent = parent().replace("syncPolicy: {", "syncPolicy: {syncOptions: [Replace=true], ") + FORCED_SYNC;
     for (child, is_lost) in [(&*with_finalizer(APPLICATION), true), (APPLICATION, false)] {
         let files = [("root.yaml", &*parent), ("children/shop.yaml", child), ("apps/a.yaml", CLAIM)];
         expect(&review(&files, &[("children/a.yaml", CONFIG_MAP)]), "data loss", is_lost);
@@ -328,8 +328,8 @@ fn an_unknown_setting_is_assumed_to_delete() {
         (child.replace("prune: true", "force: ${V}"), &resized),
         (application.replace("true", "'${V}'"), CONFIG_MAP),
         (application.replace("{prune: true}", "'${V}'"), CONFIG_MAP),
-        (forced("'Force=${V}'"), &resized),
-        (forced("Force=true, 'Replace=${V}'"), &CLAIM.replace("1Gi", "2Gi")),
+        (application.clone() + &FORCED_SYNC.replace("true", "'${V}'"), &resized),
+        (forced("'Replace=${V}'") + FORCED_SYNC, &CLAIM.replace("1Gi", "2Gi")),
     ] {
         for (value, is_lost) in [("${V}", true), ("false", false)] {
             let deployer = deployer.replace("${V}", value);

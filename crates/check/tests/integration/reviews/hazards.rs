@@ -2,28 +2,46 @@
 
 use super::*;
 
-const FORCED: &str = "Replace=true, Force=true";
 const UNINSTALLS: &str = "upgrade: {remediation: {retries: 3, strategy: uninstall}}";
 
 #[test]
 fn sync_options_alone_can_put_a_claim_at_risk() {
-    let selective = format!("{FORCED}, ApplyOutOfSyncOnly=true");
-    let operation = format!("operation: {{sync: {{syncOptions: [{FORCED}]}}}}");
-    for (old, new, rest, is_lost) in [
-        ("", FORCED, "", true),
-        ("Replace=true", FORCED, "", true),
-        ("Replace=true", "Replace=true", "operation: {sync: {syncStrategy: {hook: {force: true}}}}", true),
-        (&selective, FORCED, "", true),
-        ("", "", &*operation, true),
-        (&selective, &selective, &operation, true),
-        ("", &selective, "", false),
-        ("", "Force=true", "", false),
-        ("", "ServerSideApply=true", "", false),
-        (FORCED, "", "", false),
-        (FORCED, FORCED, "", false),
+    let selective = "Replace=true, ApplyOutOfSyncOnly=true";
+    let operation = FORCED_SYNC.replace("{sync: {", "{sync: {syncOptions: [Replace=true], ");
+    let forced = &annotated(CLAIM, "argocd.argoproj.io/sync-options: Force=true");
+    for (claim, old, new, rest, is_lost) in [
+        (&**forced, "", "Replace=true", "", true),
+        (CLAIM, "Replace=true", "Replace=true", FORCED_SYNC, true),
+        (forced, selective, "Replace=true", "", true),
+        (CLAIM, "", "", &*operation, true),
+        (forced, selective, selective, &operation, true),
+        (forced, "", selective, "", false),
+        (CLAIM, "", "Replace=true, Force=true", "", false),
+        (CLAIM, "", "", FORCED_SYNC, false),
+        (forced, "", "ServerSideApply=true", "", false),
+        (forced, "Replace=true", "", "", false),
+        (forced, "Replace=true", "Replace=true", "", false),
     ] {
-        let files = [("shop.yaml", &*with_sync_options(old)), ("apps/a.yaml", CLAIM)];
+        let files = [("shop.yaml", &*with_sync_options(old)), ("apps/a.yaml", claim)];
         expect(&review(&files, &[("shop.yaml", &(with_sync_options(new) + rest))]), "data loss", is_lost);
+    }
+}
+
+#[test]
+fn force_among_the_options_of_an_application_recreates_nothing() {
+    let files = [("shop.yaml", &*with_sync_options("Force=true")), ("apps/a.yaml", DEPLOYMENT)];
+    let report = review(&files, &[("apps/a.yaml", &DEPLOYMENT.replace("app: web", "app: shop"))]);
+    assert_eq!(severities(&report, "immutable"), ["error"], "{report}");
+}
+
+#[test]
+fn the_options_of_the_live_object_apply_once_more() {
+    let with = |options| annotated(CLAIM, &format!("argocd.argoproj.io/sync-options: '{options}'"));
+    for (old, new, is_lost) in
+        [("Replace=true,Force=true", "", true), ("Replace=true", "Force=true", true), ("Force=true", "", false)]
+    {
+        let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &with(old))], &[("apps/a.yaml", &with(new))]);
+        expect(&report, "data loss", is_lost);
     }
 }
 

@@ -61,10 +61,8 @@ fn a_service_must_stay_valid_after_its_type_has_changed() {
 
 #[test]
 fn a_new_claim_must_survive_the_next_sync() {
-    for (options, outcome) in
-        [("Replace=true", "fails once it is bound"), ("Replace=true, Force=true", "deletes its data")]
-    {
-        expect(&review_in(&with_sync_options(options), CONFIG_MAP, CLAIM), outcome, true);
+    for (rest, outcome) in [("", "fails once it is bound"), (FORCED_SYNC, "deletes its data")] {
+        expect(&review_in(&(with_sync_options("Replace=true") + rest), CONFIG_MAP, CLAIM), outcome, true);
     }
     expect(&review_in(APPLICATION, CONFIG_MAP, CLAIM), "each later rollout", false);
 }

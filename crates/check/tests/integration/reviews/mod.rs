@@ -76,6 +76,7 @@ spec:
   names: {plural: widgets, kind: Widget}
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 ";
+const FORCED_SYNC: &str = "operation: {sync: {syncStrategy: {hook: {force: true}}}}";
 const TEMPLATE: &str = "chart/templates/a.yaml";
 
 /// Returns [`CLAIM`] as a flow mapping, which another object can embed.

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_forced_update_of_a_custom_resource_with_storage_may_lose_data() {
-    let forcing = with_sync_options("Force=true");
+    let forcing = format!("{APPLICATION}{FORCED_SYNC}");
     let [old, new] = ["10Gi", "5Gi"].map(|size| {
         format!(
             "{{apiVersion: db.example/v1, kind: Cluster, metadata: {{name: db}}, spec: {{storage: {{size: {size}}}}}}}"
@@ -45,7 +45,7 @@ fn an_unknown_value_is_no_error_in_a_field_that_the_server_copies_it_to() {
 fn a_claim_that_gains_a_volume_or_a_class_may_be_rejected_or_recreated() {
     let default = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: a.example/b,
         metadata: {name: fast, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}}";
-    let forcing = with_sync_options("Force=true");
+    let forcing = format!("{APPLICATION}{FORCED_SYNC}");
     for (field, other, is_doubtful) in [
         ("volumeName: restored", default, true),
         ("storageClassName: fast", CONFIG_MAP, true),
@@ -63,7 +63,7 @@ fn a_claim_that_gains_a_volume_or_a_class_may_be_rejected_or_recreated() {
 
 #[test]
 fn a_forced_update_of_a_skipped_claim_may_lose_data() {
-    let forcing = with_sync_options("Force=true");
+    let forcing = format!("{APPLICATION}{FORCED_SYNC}");
     let [old, new] =
         ["fast", "slow"].map(|class| repository(&[("shop.yaml", &forcing), ("apps/a.yaml", &claim_of_class(class))]));
     expect(&compare_without(&["PersistentVolumeClaim"], old.path(), new.path()), "data loss", true);
@@ -145,7 +145,7 @@ fn a_claim_that_each_sync_fails_to_replace_is_no_fault_of_another_change() {
 #[test]
 fn a_forced_update_keeps_a_claim_only_if_the_server_accepts_it() {
     let limit = "{apiVersion: v1, kind: LimitRange, metadata: {name: a}, spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 1Gi}}]}}";
-    let application = with_sync_options("Force=true");
+    let application = format!("{APPLICATION}{FORCED_SYNC}");
     for (old, is_lost) in [("2Gi", true), ("-1", true), ("1Mi", false)] {
         let files = [("shop.yaml", &*application), ("apps/a.yaml", &CLAIM.replace("1Gi", old)), ("apps/b.yaml", limit)];
         let report = review(&files, &[("apps/a.yaml", CLAIM)]);

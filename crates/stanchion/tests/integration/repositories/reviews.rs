@@ -4,6 +4,7 @@ use super::deployments::{argo, object, release, settings};
 use super::proofs::web;
 use super::{CHART, ENCRYPTED, PROGRAM, Repository, config_map, flux};
 
+const FORCED: &str = "argocd.argoproj.io/sync-options: Force=true";
 const PRUNE: &str = "  prune: true\n";
 
 impl Repository {
@@ -290,7 +291,7 @@ fn a_valid_change_can_still_lose_data() {
         object("apps/v1", "StatefulSet", "db", &spec)
     };
     for (policy, before, after, expected) in [
-        ("syncOptions: [Replace=true, Force=true]", claim("1Gi"), annotated("a: b"), "Replace=true with Force=true"),
+        ("syncOptions: [Replace=true]", claim("1Gi"), annotated(FORCED), "Replace=true with Force=true"),
         ("", claim("1Gi"), annotated("argocd.argoproj.io/hook: PreSync"), "it becomes a hook"),
         ("", database(3), database(1), "it is scaled down"),
         ("", database(3), database(3).replace("replicas: 3,", ""), "it is scaled down"),
@@ -312,17 +313,18 @@ fn a_valid_change_can_still_lose_data() {
 #[test]
 #[ignore = "needs git"]
 fn a_sync_replaces_unchanged_objects_too() {
+    let forced = |objects: String| objects.replace("metadata: {", &format!("metadata: {{annotations: {{{FORCED}}}, "));
     let changed = ["recreate ConfigMap/a/settings", "  data.a: (masked) -> (masked)"];
     let with_claim = [&changed[..], &["recreate PersistentVolumeClaim/a/data (data loss)"]].concat();
     for (option, expected) in [("", &with_claim[..]), ("ApplyOutOfSyncOnly=true", &changed)] {
         let repository = Repository::new(&[
-            ("shop.yaml", &application("shop", &format!("syncOptions: [Replace=true, Force=true, {option}]"))),
-            ("apps/claim.yaml", &(claim("1Gi") + &object("v1", "Namespace", "a", ""))),
-            ("apps/map.yaml", &settings("a: b")),
+            ("shop.yaml", &application("shop", &format!("syncOptions: [Replace=true, {option}]"))),
+            ("apps/claim.yaml", &forced(claim("1Gi") + &object("v1", "Namespace", "a", ""))),
+            ("apps/map.yaml", &forced(settings("a: b"))),
         ]);
         repository.commit();
         repository.review("", 0, &[]);
-        repository.write("apps/map.yaml", &settings("a: c"));
+        repository.write("apps/map.yaml", &forced(settings("a: c")));
         repository.review("", 0, expected);
     }
 }
