@@ -118,14 +118,7 @@ impl<'a> Pairing<'a> {
             }
         }
         pairing.paired = pairing.previous.iter().flatten().copied().collect();
-        for (position, entry) in new.entries.iter().enumerate().filter(|(at, _)| pairing.previous[*at].is_none()) {
-            let is_adopted = |before: &&usize| {
-                let Entry { manifest, deployer, .. } = old.entries[**before];
-                deployer.is_unreached() && !pairing.paired.contains(before) && manifest.value != entry.manifest.value
-            };
-            let leftover = by_identity.get(&key(entry)).and_then(|namesakes| namesakes.iter().find(is_adopted));
-            pairing.adopted.extend(leftover.filter(|_| !entry.deployer.is_unreached()).map(|it| (position, *it)));
-        }
+        pairing.find_adoptions(old, new, |entry| by_identity.get(&key(entry)).cloned().unwrap_or_default());
         pairing.find_syncs(old, new);
         pairing
     }
@@ -143,6 +136,20 @@ impl<'a> Pairing<'a> {
     /// Returns the previous entries that have no current version, with their positions.
     pub fn removed(&self, old: Revision<'a>) -> impl Iterator<Item = (usize, &'a Entry<'a>)> {
         old.entries.iter().enumerate().filter(|(position, _)| !self.is_paired(*position))
+    }
+
+    /// `namesakes` returns the positions of the previous entries with the identity of a current one.
+    fn find_adoptions(&mut self, old: Revision<'a>, new: Revision<'a>, namesakes: impl Fn(&Entry<'a>) -> Vec<usize>) {
+        for (position, entry) in new.entries.iter().enumerate() {
+            if self.previous[position].is_some() || entry.deployer.is_unreached() {
+                continue;
+            }
+            let leftover = namesakes(entry).into_iter().find(|before| {
+                let Entry { manifest, deployer, .. } = old.entries[*before];
+                deployer.is_unreached() && !self.is_paired(*before) && manifest.value != entry.manifest.value
+            });
+            self.adopted.extend(leftover.map(|before| (position, before)));
+        }
     }
 
     fn find_syncs(&mut self, old: Revision<'a>, new: Revision<'a>) {

@@ -84,11 +84,12 @@ fn a_crd_among_the_schemas_in_a_checked_directory_may_be_deployed() {
     }
 }
 
+fn application(name: &str, path: &str) -> String {
+    APPLICATION.replace("name: shop", &format!("name: {name}")).replace("path: apps", &format!("path: {path}"))
+}
+
 #[test]
 fn a_few_nested_deployers_do_not_make_the_others_leftovers() {
-    let application = |name: &str, path: &str| {
-        APPLICATION.replace("name: shop", &format!("name: {name}")).replace("path: apps", &format!("path: {path}"))
-    };
     let (parent, child) = (application("parent", "previews"), application("child", "preview"));
     let nested = [("top/a.yaml", &*parent), ("previews/a.yaml", &child), ("preview/a.yaml", CONFIG_MAP)];
     let [one, two] = [application("one", "apps"), application("two", "more")];
@@ -110,9 +111,6 @@ fn a_few_nested_deployers_do_not_make_the_others_leftovers() {
 
 #[test]
 fn an_adopted_leftover_is_validated_as_an_update() {
-    let application = |name: &str, path: &str| {
-        APPLICATION.replace("name: shop", &format!("name: {name}")).replace("path: apps", &format!("path: {path}"))
-    };
     let (parent, child) = (application("parent", "children"), application("child", "child"));
     let nested = [("top/a.yaml", &*parent), ("children/a.yaml", &child), ("child/a.yaml", CONFIG_MAP)];
     let old = repository(&[&nested[..], &[("own/a.yaml", APPLICATION), ("apps/a.yaml", DEPLOYMENT)]].concat());
