@@ -135,7 +135,7 @@ fn a_change_elsewhere_does_not_replace_random_values() {
 }
 
 #[test]
-#[ignore = "needs helm and kubectl"]
+#[ignore = "needs helm"]
 fn a_kustomization_can_edit_the_objects_of_a_random_chart() {
     let kustomization = "helmGlobals: {chartHome: ..}\nhelmCharts: [{name: chart, releaseName: shop}]";
     let files = [

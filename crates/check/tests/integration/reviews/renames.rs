@@ -95,7 +95,7 @@ fn a_new_file_that_its_kustomization_omits_is_named() {
 }
 
 #[test]
-#[ignore = "needs helm and kubectl"]
+#[ignore = "needs helm"]
 fn a_cluster_scoped_custom_resource_is_the_same_in_any_namespace() {
     let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: a}, spec: {owners: []}}";
     let widget = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a}}";
