@@ -191,6 +191,11 @@ pub(crate) fn defined_type(crd: &Value) -> Option<(&str, &str)> {
     crd.str_at(&["spec", "group"]).zip(crd.str_at(&["spec", "names", "kind"])).filter(|_| is_crd(crd))
 }
 
+/// Like [`defined_type`], for a CRD whose scope is `Cluster` or `Namespaced`, as given.
+pub(crate) fn defined_in_scope<'a>(crd: &'a Value, scope: &str) -> Option<(&'a str, &'a str)> {
+    defined_type(crd).filter(|_| crd.str_at(&["spec", "scope"]) == Some(scope))
+}
+
 fn has_same_effect(a: &Value, b: &Value) -> bool {
     let is_equal_at = |path: &[&str]| a.at(path) == b.at(path);
     match type_of(a) {

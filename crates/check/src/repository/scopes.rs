@@ -2,7 +2,7 @@
 
 use crate::input::{Manifest, type_of};
 use crate::inventory::ClusterKinds;
-use crate::inventory::servers::defined_type;
+use crate::inventory::servers::defined_in_scope;
 use crate::schemas;
 use object::Value;
 use std::path::PathBuf;
@@ -24,8 +24,7 @@ pub(super) fn forget_namespaced<'a>(kinds: &mut ClusterKinds, manifests: impl It
 
 /// Returns the group and the kind that a CRD of a scope defines.
 fn kind_of_scope(crd: &Value, scope: &str) -> Option<(String, String)> {
-    let (group, kind) = defined_type(crd).filter(|_| crd.str_at(&["spec", "scope"]) == Some(scope))?;
-    Some((group.to_owned(), kind.to_owned()))
+    defined_in_scope(crd, scope).map(|(group, kind)| (group.to_owned(), kind.to_owned()))
 }
 
 /// Removes the namespace from the objects of these kinds.

@@ -1,7 +1,7 @@
 //! The restrictions of Argo CD's AppProjects.
 
 use crate::input::{is_namespaced, type_of};
-use crate::inventory::servers::defined_type;
+use crate::inventory::servers::defined_in_scope;
 use crate::inventory::{Deployer, Entry, Site, Tool};
 use crate::repository::fields::{given, list, text};
 use crate::repository::wildcard::{matches_with_braces, matches_with_separator};
@@ -25,10 +25,7 @@ impl<'a> Projects<'a> {
         Projects {
             namespaces: namespaces.map(|entry| (&entry.deployer.site, entry.manifest.name())).collect(),
             projects: entries.iter().filter(|entry| entry.manifest.kind() == "AppProject").collect(),
-            cluster_kinds: objects
-                .filter(|crd| text(crd, &["spec", "scope"]) == "Cluster")
-                .filter_map(defined_type)
-                .collect(),
+            cluster_kinds: objects.filter_map(|crd| defined_in_scope(crd, "Cluster")).collect(),
         }
     }
 

@@ -10,7 +10,7 @@ mod tenants;
 use crate::finding::{Cause, Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, Manifest, is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::servers::{Planner, Server, defined_type};
+use crate::inventory::servers::{Planner, Server, defined_in_scope, defined_type};
 use crate::inventory::{
     self, Deployer, Entry, Extent, Inventory, Method, Removed, Request, Retained, Site, Snapshot, Tool, Update,
 };
@@ -415,8 +415,7 @@ impl<'a> Check<'a> {
         }
         let objects = entries.iter().map(|entry| entry.manifest).chain(&self.sources.manifests).map(|it| &it.value);
         let policies = Vec::from_iter(objects.clone().filter(|it| type_of(it).2 == "ValidatingAdmissionPolicy"));
-        let namespaced = objects.filter(|crd| is_crd(crd) && crd.str_at(&["spec", "scope"]) == Some("Namespaced"));
-        let namespaced: HashSet<_> = namespaced.filter_map(defined_type).collect();
+        let namespaced: HashSet<_> = objects.filter_map(|crd| defined_in_scope(crd, "Namespaced")).collect();
         let has_all_crds = deployers.iter().all(|it| it.extent == Extent::Whole && it.tool == Tool::User)
             && !entries.iter().any(|entry| entry.manifest.is_of_release);
         let mut judged = Vec::with_capacity(entries.len());
