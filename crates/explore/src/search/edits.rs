@@ -148,10 +148,10 @@ impl History<'_> {
         let mut cases = Vec::new();
         for (index, action) in actions.iter().enumerate().filter(|(_, it)| matches!(it.step, Step::Apply(_))) {
             for manifest in &action.manifests {
-                let Some(candidates) = self.candidates(manifest) else { continue };
                 if actions[..index].iter().any(|earlier| earlier.declares(&manifest.id)) {
                     continue;
                 }
+                let Some(candidates) = self.candidates(manifest) else { continue };
                 if index >= self.given.declarative_steps() {
                     self.search
                         .warn(format!("{} was not edited, because a command changes objects before it", manifest.id));
