@@ -376,11 +376,11 @@ impl<'a> Run<'a> {
         }
         verdict.diagnostics.retain(|it| it.severity != Severity::Error || it.message.starts_with(apply::TYPE_FAULT));
         verdict.diagnostics.extend(created.into_iter().filter(|it| it.severity == Severity::Error));
-        // Flux deletes an object after any invalid update. Argo CD sends the same request for RBAC, but does not.
+        // Flux deletes an object after any invalid update.
         let is_forced_apply = request == Request { method: Method::ServerSide, update: Update::Force };
         let outcome = match verdict.error() {
             None => "deleted and created again",
-            Some(_) if is_forced_apply && type_of(object).0 != "rbac.authorization.k8s.io" => "deleted",
+            Some(_) if is_forced_apply => "deleted",
             Some(_) => return verdict,
         };
         let message = format!("the object is {outcome}, because its update is rejected: {}", rejection.message);

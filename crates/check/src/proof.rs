@@ -6,7 +6,7 @@ use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::{Origin, follow};
 use crate::input::{path, type_of};
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Entry, Method, Opaque, Retained, Tool};
+use crate::inventory::{Entry, Method, Opaque, Retained, Tool, is_rbac};
 use crate::repository::calls;
 use crate::repository::fields::{given, is_true, list};
 use crate::settings::{FieldValidation, Settings};
@@ -19,6 +19,7 @@ use runtime::internal::Semantics;
 pub(crate) enum Doubt {
     UnknownValues,
     KubernetesVersion,
+    ArgoVersion,
     FeatureGate,
     NodePortRange,
     CatalogVersion,
@@ -44,6 +45,7 @@ impl Doubt {
         match self {
             Doubt::UnknownValues => "the cause may be a value that is not in the repository",
             Doubt::KubernetesVersion => "the cluster's version is unknown, so pass --kubernetes-version",
+            Doubt::ArgoVersion => "Argo CD 3.4.4 and earlier recreate a binding instead, and the version is unknown",
             Doubt::FeatureGate => "the cluster may enable HPAScaleToZero, so pass --feature-gates",
             Doubt::NodePortRange => "the cluster's range is unknown, so pass --service-node-port-range",
             Doubt::CatalogVersion => {
@@ -270,9 +272,14 @@ impl Facts<'_> {
         // Flux and Argo CD create such a Job again, whereas Helm waits for the next upgrade.
         let expires = |old: &Entry| old.manifest.value.at(&["spec", "ttlSecondsAfterFinished"]).is_some();
         let may_be_gone = self.settings.reviews && deployer.tool == Tool::Helm && self.previous.is_some_and(expires);
+        // Later versions of Argo CD leave out `kubectl auth reconcile` under server-side apply.
+        let may_be_reconciled = deployer.tool == Tool::Argo
+            && is_rbac(&manifest.value)
+            && deployer.request(manifest).method == Method::ServerSide;
         let doubts = [
             (self.may_lack_value(error), Doubt::UnknownValues),
             (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
+            (error.cause == Cause::RejectedUpdate && may_be_reconciled, Doubt::ArgoVersion),
             (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),
             (may_refute && is_out_of_range, Doubt::NodePortRange),
             (may_have_other_schema, Doubt::CatalogVersion),

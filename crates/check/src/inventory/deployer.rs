@@ -94,6 +94,8 @@ pub(crate) struct Deployer {
     pub cluster_selectors: Vec<Labels>,
     /// Whether the `applicationsSync` of an ApplicationSet is known to take precedence over its controller's policy.
     pub has_own_policy: bool,
+    /// In a review, whether the Flux that runs a HelmRelease installs releases with server-side apply, if that is known.
+    pub applies_by_default: Option<bool>,
     /// Whether a Helm value that is not in the repository can change `object`.
     pub may_lack_values: bool,
     /// The `templatePatch` of its ApplicationSet, if the result of that is unknown.

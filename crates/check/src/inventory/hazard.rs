@@ -70,9 +70,11 @@ impl Entry<'_> {
         {
             return Some(Hazard::DeletionOnFailure(cause));
         }
+        let is_replaced = deployer.update_method(manifest) == Method::Replace
+            || deployer.may_replace_in_upgrades() && deployer.applies_by_default.is_none();
         let is_rejected = manifest.kind() == "PersistentVolumeClaim"
             && given(object, &["spec", "volumeName"]).is_none()
-            && deployer.update_method(manifest) == Method::Replace
+            && is_replaced
             && !deployer.skips_unchanged()
             && !is_hook;
         is_rejected.then_some(Hazard::Rejection)

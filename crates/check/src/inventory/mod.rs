@@ -26,7 +26,7 @@ pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;
 pub(crate) use release::release_name;
 pub(crate) use removal::{KEEP_IN_UPGRADES, RESOURCE_POLICY, Removal, has_keep_policy};
-pub(crate) use request::{Method, Request, Update};
+pub(crate) use request::{Method, Request, Update, is_rbac};
 pub(crate) use retained::Retained;
 pub(crate) use site::{Site, UNKNOWN_CLUSTER, excludes_some};
 pub(crate) use turn::Stage;

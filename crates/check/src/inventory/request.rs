@@ -8,6 +8,8 @@ use object::Value;
 /// The options with which Flux leaves an existing object as it is.
 const FLUX_SKIPS: [(&str, &str); 3] = [("ssa", "ignore"), ("ssa", "ifnotpresent"), ("reconcile", "disabled")];
 
+const FORCED_UPGRADE: &[&str] = &["spec", "upgrade", "force"];
+
 /// How an object is sent to the server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Request {
@@ -61,9 +63,21 @@ impl Deployer {
             _ if self.tool != Tool::Helm || manifest.is_chart_crd => installed,
             "enabled" => Method::ServerSide,
             "" | "auto" if installed == Method::ServerSide => installed,
-            _ if self.is_set(&["spec", "upgrade", "force"]) => Method::Replace,
+            _ if self.is_set(FORCED_UPGRADE) && !self.has_open_method() => Method::Replace,
             _ => Method::Create,
         }
+    }
+
+    /// Returns whether an upgrade keeps the method of an installation that may have used server-side apply.
+    pub fn has_open_method(&self) -> bool {
+        self.applies_by_default != Some(false)
+            && self.object.at(&["spec", "install", "serverSideApply"]).is_none()
+            && ["", "auto"].contains(&text(&self.object, &["spec", "upgrade", "serverSideApply"]))
+    }
+
+    /// Returns whether an upgrade replaces its objects only if the release was installed without server-side apply.
+    pub fn may_replace_in_upgrades(&self) -> bool {
+        self.is_set(FORCED_UPGRADE) && self.has_open_method()
     }
 
     /// Returns whether an object is marked so that it is never applied.
@@ -127,9 +141,7 @@ impl Deployer {
             }
             Tool::Argo if method == Method::Replace && is_updated_in_place(object) => Update::Patch,
             // It first runs `kubectl auth reconcile`, which recreates a binding whose role has changed.
-            Tool::Argo if method != Method::Replace && type_of(object).0 == "rbac.authorization.k8s.io" => {
-                Update::Force
-            }
+            Tool::Argo if method == Method::ClientSide && is_rbac(object) => Update::Force,
             Tool::Argo if self.may_force(object) && method != Method::ServerSide => Update::Force,
             _ => Update::Patch,
         };
@@ -146,6 +158,10 @@ impl Deployer {
             Tool::User | Tool::Flux | Tool::ArgoSet => true,
         }
     }
+}
+
+pub(crate) fn is_rbac(object: &Value) -> bool {
+    type_of(object).0 == "rbac.authorization.k8s.io"
 }
 
 /// Returns whether Argo CD replaces an object with an ordinary update, because of the objects in it.

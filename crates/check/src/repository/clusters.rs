@@ -82,6 +82,13 @@ pub(super) fn assemble(
     let has_long_names = live().any(|node| marks::has_long_name(&node.deployer));
     let tracking_methods = if has_long_names { marks::tracking_methods(objects()) } else { Vec::new() };
 
+    let mut applies_by_default = HashMap::new();
+    for node in live().filter(|node| context.sources.reviews && node.deployer.tool == Tool::Helm) {
+        let (site, _) = &placements[&node.root];
+        let of_site = live().filter(|other| placements[&other.root].0 == *site).flat_map(|it| &it.build.manifests);
+        applies_by_default.entry(site).or_insert_with(|| flux::applies_releases(of_site));
+    }
+
     let mut managed = Vec::new();
     let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
     let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
@@ -93,6 +100,7 @@ pub(super) fn assemble(
         let mut deployer = Deployer {
             extent: node.build.extent(parents.contains(&position)),
             has_own_policy,
+            applies_by_default: applies_by_default.get(&placements[&node.root].0).copied().flatten(),
             ..Deployer::clone(&node.deployer)
         };
         deployer.parent = node.parent.and_then(|parent| deployers.get(&parent)).cloned();
@@ -292,10 +300,24 @@ impl<'a> Trees<'a> {
         nested > 0 && 2 * nested >= leaves.len()
     }
 
-    /// Returns whether a root has started a cluster in the previous revision, if that has the root.
+    /// Returns whether a root has started a cluster in the previous revision, if that has the root under any name.
     fn was_entry_point(&self, root: &Root) -> Option<bool> {
-        let key = Some(snapshot::key(self.context, &root.file));
-        self.context.previous.iter().filter(|old| old.root_file == key).map(|old| old.site.is_cluster).max()
+        let (key, previous) = (self.key(root), self.context.previous);
+        let is_gone = |old: &&Deployer| self.roots.iter().all(|other| self.key(other) != old.root_file);
+        let parents = previous.iter().filter(|old| self.declares(root, old)).filter_map(|old| old.parent.as_deref());
+        let renamed = parents.filter(|old| old.tool == Tool::User).filter(is_gone);
+        let own = previous.iter().filter(|old| old.root_file == key).map(|old| old.site.is_cluster).max();
+        own.or_else(|| renamed.map(|old| old.site.is_cluster).max())
+    }
+
+    /// Returns the file of a root, as a deployer records it.
+    fn key(&self, root: &Root) -> Option<PathBuf> {
+        Some(snapshot::key(self.context, &root.file))
+    }
+
+    /// Returns whether a root leads to a deployer with the name of a previous one.
+    fn declares(&self, root: &Root, old: &Deployer) -> bool {
+        self.below[&root.node].iter().any(|node| node.deployer.name == old.name)
     }
 
     /// Returns the nodes of the roots that no bootstrap of Flux is written to apply, if the repository has one. A sibling
@@ -324,14 +346,12 @@ impl<'a> Trees<'a> {
 
     /// Returns whether the change has moved a deployer from a root chart that remains to a file that was no root.
     fn has_left_chart(&self, root: &Root) -> bool {
-        let key = |root: &Root| Some(snapshot::key(self.context, &root.file));
-        let declares =
-            |root: &Root, old: &Deployer| self.below[&root.node].iter().any(|it| it.deployer.name == old.name);
-        let has_left =
-            |old: &Deployer| self.roots.iter().any(|chart| key(chart) == old.top().root_file && !declares(chart, old));
+        let has_left = |old: &Deployer| {
+            self.roots.iter().any(|chart| self.key(chart) == old.top().root_file && !self.declares(chart, old))
+        };
         let previous = self.context.previous;
-        previous.iter().any(|old| old.top().chart.is_some() && declares(root, old) && has_left(old))
-            && previous.iter().all(|old| old.root_file != key(root))
+        previous.iter().any(|old| old.top().chart.is_some() && self.declares(root, old) && has_left(old))
+            && previous.iter().all(|old| old.root_file != self.key(root))
     }
 
     /// Returns whether an Application of another root may deploy a root through a plugin.

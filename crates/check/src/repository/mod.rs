@@ -38,7 +38,6 @@ pub(crate) mod wildcard;
 mod work_tree;
 
 pub use definitions::SAVED_HEADER;
-pub(crate) use flux::applies_releases;
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;

@@ -9,7 +9,7 @@ use super::{Change, Review, is_accepted, loss, names, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{is_crd, type_of};
-use crate::inventory::{Entry, Extent, Hazard, Site, Tool, Update, has_flux_option};
+use crate::inventory::{Entry, Extent, Hazard, Method, Retained, Site, Tool, Update, has_argo_option, has_flux_option};
 use crate::proof::Judgement;
 use crate::repository::fields::{entries, given, is_true};
 use crate::unknown::{CIPHERTEXT, has_placeholder};
@@ -44,6 +44,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             Vec::from_iter(denial.filter(|_| before.and_then(|old| old_projects.deny_object(old)).is_none()));
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
         warnings.extend(before.and_then(|before| unapplied_hook(before, entry)));
+        warnings.extend(before.and_then(|before| retained_edit(before, entry)));
         warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
         warnings.extend(before.and_then(|before| lost_substitution(before, entry)));
         if before.is_none() {
@@ -60,6 +61,10 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());
+        }
+        if forces_apply(entry) && !before.is_some_and(forces_apply) {
+            let cause = "Argo CD 3.2 and later fail on it: --force cannot be used with --server-side";
+            warnings.push(format!("{cause}; remove Force=true, or add ServerSideApply=false"));
         }
         let copies = copies.get(&(&deployer.site, review.identity(entry))).map_or(&[][..], Vec::as_slice);
         if before.is_some_and(|before| before.manifest.value != manifest.value)
@@ -239,6 +244,22 @@ fn unapplied_hook(before: &Entry, after: &Entry) -> Option<String> {
         && !after.manifest.has_generated_data
         && changed_fields(old, new).iter().any(|field| !field.starts_with("metadata."));
     is_unapplied.then(|| "an upgrade does not run this hook, so the cluster keeps its previous content".to_owned())
+}
+
+/// Reports an edit of a field whose live value Argo CD keeps. A value that a chart generates is meant to be kept.
+fn retained_edit(before: &Entry, after: &Entry) -> Option<String> {
+    let (old, new) = (&before.manifest.value, &after.manifest.value);
+    let is_updated = after.deployer.random_inputs.is_empty() && !after.deployer.runs_as_hook(new);
+    let aligned = Retained::of(after.deployer, new).align(old, new).filter(|_| is_updated)?;
+    let field = changed_fields(old, &aligned).pop_first()?;
+    Some(format!("the edit of {field} is never applied, because RespectIgnoreDifferences=true keeps the live value"))
+}
+
+/// Returns whether Argo CD passes two options for an object that kubectl refuses together.
+fn forces_apply(Entry { manifest, deployer, .. }: &Entry) -> bool {
+    deployer.tool == Tool::Argo
+        && deployer.request(manifest).method == Method::ServerSide
+        && has_argo_option(&manifest.value, "Force=true")
 }
 
 /// Reports a new SealedSecret with a value that was sealed for another name or namespace.

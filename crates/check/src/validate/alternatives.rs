@@ -5,8 +5,6 @@ use crate::input::type_of;
 use crate::inventory::pairing::Pairing;
 use crate::inventory::servers::{Server, defined_type};
 use crate::inventory::{Deployer, Entry, Method, Request, Tool, Update};
-use crate::repository::applies_releases;
-use crate::repository::fields::text;
 use object::Value;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -57,7 +55,10 @@ impl<'a> Alternative<'a> {
         for mut diagnostic in diagnostics {
             diagnostic.message += &format!("; {}", self.condition);
             if !self.is_certain && diagnostic.severity != Severity::Note {
-                (diagnostic.severity, diagnostic.cause) = (Severity::Warning, Cause::Update);
+                // A replacement can be rejected even if the object is unchanged.
+                let is_replaced = self.variation.method == Some(Method::Replace);
+                diagnostic.cause = if is_replaced { Cause::RejectedUpdate } else { Cause::Update };
+                diagnostic.severity = Severity::Warning;
             }
             known.push(diagnostic);
         }
@@ -81,6 +82,7 @@ impl<'a> Reviewed<'a> {
         let mut alternatives = Vec::from_iter(self.with_previous_crds(server));
         alternatives.extend(self.with_previous_rules(server));
         alternatives.extend(self.with_server_side_helm(server));
+        alternatives.push(self.with_replacing_helm(server));
         alternatives.retain(|alternative| !alternative.server.members.is_empty());
         alternatives
     }
@@ -145,19 +147,8 @@ impl<'a> Reviewed<'a> {
 
     /// Returns the servers for the releases that set no method, and that Flux or Helm may send with server-side apply.
     fn with_server_side_helm(&self, server: &Server<'a>) -> Vec<Alternative<'a>> {
-        let is_open = |position: usize| {
-            let Entry { manifest, deployer, .. } = self.entries[position];
-            let settings = &deployer.object;
-            self.requests[position].method == Method::Create
-                && self.requests[position].update != Update::Skip
-                && !deployer.runs_as_hook(&manifest.value)
-                && settings.at(&["spec", "install", "serverSideApply"]).is_none()
-                && text(settings, &["spec", "upgrade", "serverSideApply"]) != "disabled"
-        };
-        let applies = applies_releases(server.members.iter().map(|position| self.entries[*position].manifest));
-        let is_of_flux = |position: usize| {
-            applies != Some(false) && type_of(&self.entries[position].deployer.object).2 == "HelmRelease"
-        };
+        let is_open = |position: usize| self.is_patched(position) && self.entries[position].deployer.has_open_method();
+        let is_of_flux = |position: usize| type_of(&self.entries[position].deployer.object).2 == "HelmRelease";
         let is_of_user = |position: usize| {
             self.entries[position].deployer.tool == Tool::User && self.entries[position].is_applied_by_helm()
         };
@@ -165,7 +156,7 @@ impl<'a> Reviewed<'a> {
         let is_proven = |position: usize| {
             let release = self.entries[position].deployer;
             let is_same = |old: &'a Arc<Deployer>| old.name == release.name && *self.pairing.site(old) == release.site;
-            applies.is_some() && !self.old_deployers.iter().any(is_same)
+            release.applies_by_default.is_some() && !self.old_deployers.iter().any(is_same)
         };
         let alternative = |is_selected: &dyn Fn(usize) -> bool, is_certain: bool, condition: &str| Alternative {
             server: self.changed_part(server, |position| is_selected(position) && is_open(position)),
@@ -190,14 +181,40 @@ impl<'a> Reviewed<'a> {
         ]
     }
 
+    /// Returns the server for the releases whose `upgrade.force` has an effect only without server-side apply.
+    fn with_replacing_helm(&self, server: &Server<'a>) -> Alternative<'a> {
+        let is_member = |position: &usize| {
+            self.entries[*position].deployer.may_replace_in_upgrades()
+                && self.is_patched(*position)
+                && self.previous[*position].is_some()
+        };
+        Alternative {
+            server: part(server, is_member),
+            variation: Variation { method: Some(Method::Replace), ..Variation::default() },
+            condition: "this applies to upgrade.force if a Flux before 2.8 has installed the release".to_owned(),
+            is_certain: false,
+            adds_only_rejections: true,
+        }
+    }
+
+    /// Returns whether the request for an entry is a create or a patch that is sent in an upgrade too.
+    fn is_patched(&self, position: usize) -> bool {
+        let (Entry { manifest, deployer, .. }, request) = (self.entries[position], self.requests[position]);
+        request.method == Method::Create && request.update != Update::Skip && !deployer.runs_as_hook(&manifest.value)
+    }
+
     /// Returns a server with only the selected members that are new or edited.
     fn changed_part(&self, server: &Server<'a>, is_selected: impl Fn(usize) -> bool) -> Server<'a> {
-        let is_member = |it: &usize| self.previous[*it] != Some(self.value(*it)) && is_selected(*it);
-        let members = server.members.iter().copied().filter(is_member).collect();
-        Server { members, context: server.context.clone(), cluster: server.cluster, ..Server::default() }
+        part(server, |it| self.previous[*it] != Some(self.value(*it)) && is_selected(*it))
     }
 
     fn value(&self, position: usize) -> &'a Value {
         &self.entries[position].manifest.value
     }
+}
+
+/// Returns a server with the same context and only some of the members.
+fn part<'a>(server: &Server<'a>, is_member: impl Fn(&usize) -> bool) -> Server<'a> {
+    let members = server.members.iter().copied().filter(is_member).collect();
+    Server { members, context: server.context.clone(), cluster: server.cluster, ..Server::default() }
 }

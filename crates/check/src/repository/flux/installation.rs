@@ -81,7 +81,9 @@ impl Installation {
 }
 
 /// Returns whether the Flux among a cluster's objects installs Helm releases with server-side apply, if they reveal that.
-pub(crate) fn applies_releases<'a>(manifests: impl Iterator<Item = &'a Manifest> + Clone) -> Option<bool> {
+pub(in crate::repository) fn applies_releases<'a>(
+    manifests: impl Iterator<Item = &'a Manifest> + Clone,
+) -> Option<bool> {
     let controllers = manifests.clone().filter(|it| instance_spec(it).is_some() || it.name() == "helm-controller");
     if feature_gate(controllers, "UseHelm3Defaults") == Some(true) {
         return Some(false);

@@ -23,6 +23,27 @@ fn a_resource_must_also_pass_the_crd_that_an_upgrade_leaves() {
     }
 }
 
+fn instance(spec: &str) -> String {
+    format!("{{apiVersion: fluxcd.controlplane.io/v1, kind: FluxInstance, metadata: {{name: flux}}, spec: {{{spec}}}}}")
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_forced_upgrade_replaces_objects_only_without_server_side_apply() {
+    let forced = format!("{RELEASE}  upgrade: {{force: true}}");
+    for (version, severity, is_hazard) in
+        [("2.7.x", "error", true), ("2.x", "warning", true), ("2.8.x", "warning", false)]
+    {
+        let flux = instance(&format!("distribution: {{version: {version}}}"));
+        let (cluster, release) = (with_variables(&flux), [("apps/b.yaml", &*forced), CHART, (TEMPLATE, CLAIM)]);
+        expect(&review(&cluster, &release), "fails once it is bound", is_hazard);
+        let report = review(&[cluster, release].concat(), &[(TEMPLATE, &CLAIM.replace("1Gi", "2Gi"))]);
+        assert_eq!(severities(&report, "also removes the fields"), [severity], "{version}: {report}");
+        let report = review(&[&cluster[..], &release, &[("apps/b.yaml", RELEASE)]].concat(), &release);
+        assert_eq!(severities(&report, "also removes the fields"), [severity], "{version}: {report}");
+    }
+}
+
 #[test]
 #[ignore = "needs helm"]
 fn the_version_of_flux_decides_how_a_release_is_applied() {
@@ -34,9 +55,7 @@ fn the_version_of_flux_decides_how_a_release_is_applied() {
         ("distribution: {version: 2.7.x}", true, None),
         ("distribution: {version: 2.8.x}, kustomize: {patches: [{patch: UseHelm3Defaults=true}]}", true, None),
     ] {
-        let flux = format!(
-            "{{apiVersion: fluxcd.controlplane.io/v1, kind: FluxInstance, metadata: {{name: flux}}, spec: {{{spec}}}}}"
-        );
+        let flux = instance(spec);
         let release = [("apps/b.yaml", RELEASE), CHART, (TEMPLATE, CLAIM)];
         let files = [&with_variables(&flux)[..], if is_new { &[] } else { &release }].concat();
         let report = review(&files, &[&release[..], &[("chart/templates/b.yaml", &repeated)]].concat());

@@ -77,6 +77,40 @@ fn argo_cd_recreates_a_binding_whose_role_changes() {
     let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
     expect(&report, r#""action":"recreate""#, true);
     expect(&report, r#""severity":"error""#, false);
+    let server_side = with_sync_options("ServerSideApply=true");
+    let report = review(&[("shop.yaml", &server_side), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+    assert_eq!(severities(&report, "Argo CD 3.4.4 and earlier recreate a binding"), ["warning"], "{report}");
+}
+
+#[test]
+fn argo_cd_cannot_force_a_server_side_apply() {
+    let server_side = with_sync_options("ServerSideApply=true");
+    for (application, options, expected) in [
+        (&*server_side, "Force=true", &["warning"][..]),
+        (APPLICATION, "Force=true,ServerSideApply=true", &["warning"]),
+        (&server_side, "Force=true,ServerSideApply=false", &[]),
+        (&server_side, "Force=true,Replace=true", &[]),
+        (APPLICATION, "Force=true", &[]),
+    ] {
+        let forced = annotated(DEPLOYMENT, &format!("argocd.argoproj.io/sync-options: '{options}'"));
+        let report = review(&[("shop.yaml", application), ("apps/a.yaml", DEPLOYMENT)], &[("apps/a.yaml", &forced)]);
+        assert_eq!(severities(&report, "--force cannot be used"), expected, "{report}");
+    }
+}
+
+#[test]
+fn the_edit_of_a_retained_field_is_never_applied() {
+    let rule = "ignoreDifferences: [{kind: PersistentVolumeClaim, jsonPointers: [/spec/resources]}], destination";
+    for (options, [from, to], expected) in [
+        ("RespectIgnoreDifferences=true", ["1Gi", "2Gi"], &["warning"][..]),
+        ("RespectIgnoreDifferences=true", ["{name", "{labels: {a: b}, name"], &[]),
+        ("", ["1Gi", "2Gi"], &[]),
+    ] {
+        let application = with_sync_options(options).replace("destination", rule);
+        let files = [("shop.yaml", &*application), ("apps/a.yaml", CLAIM)];
+        let report = review(&files, &[("apps/a.yaml", &CLAIM.replace(from, to))]);
+        assert_eq!(severities(&report, "spec.resources.requests.storage is never applied"), expected, "{report}");
+    }
 }
 
 /// The expected results are those of kube-apiserver 1.33.4 with `kubectl apply`.
@@ -126,7 +160,7 @@ fn a_bound_claim_is_replaced_only_with_the_name_of_its_volume() {
 #[test]
 #[ignore = "needs helm"]
 fn a_deployer_that_starts_to_replace_is_rejected_by_an_unchanged_claim() {
-    let forced = RELEASE.replace("spec:\n", "spec:\n  upgrade: {force: true}\n");
+    let forced = RELEASE.replace("spec:\n", "spec:\n  upgrade: {force: true, serverSideApply: disabled}\n");
     let report = review(&[("shop.yaml", RELEASE), CHART, (TEMPLATE, CLAIM)], &[("shop.yaml", &forced)]);
     assert_eq!(severities(&report, "also removes the fields"), ["error"], "{report}");
 }
