@@ -285,6 +285,11 @@ fn of_namesakes<'a>(review: &Review<'a>) -> Vec<Uncompared<'a>> {
         let name = shared_name(deployer);
         before.get(&name).is_some_and(|sites| sites.len() == 1) && after.get(&name).is_some_and(|sites| sites.len() > 1)
     };
+    // Something outside the repository may apply a leftover, which a first deployed declaration then overwrites.
+    let is_first = |deployer: &Deployer| !before.contains_key(&shared_name(deployer));
+    let leftovers =
+        review.new.deployers.iter().map(Arc::as_ref).filter(|it| it.is_unreached() && it.tool.of_cluster().is_some());
+    let leftovers = Vec::from_iter(leftovers.filter(|it| is_first(it) && after.contains_key(&shared_name(it))));
     let mut records = BTreeMap::<_, [Vec<&Deployer>; 2]>::new();
     for (index, revision) in [review.old, review.new].into_iter().enumerate() {
         for deployer in revision.deployers.iter().map(|deployer| &**deployer) {
@@ -300,7 +305,10 @@ fn of_namesakes<'a>(review: &Review<'a>) -> Vec<Uncompared<'a>> {
             let holder = if deployer.tool == Tool::Helm { deployer } else { parent };
             let site = if index == 0 { review.pairing.site(holder) } else { &holder.site };
             let site = Some(site).filter(|_| !is_split(deployer));
-            records.entry((site, deployer.record_name())).or_default()[index].push(deployer);
+            let rivals = leftovers.iter().copied().filter(|leftover| shared_name(leftover) == shared_name(deployer));
+            let declarations = &mut records.entry((site, deployer.record_name())).or_default()[index];
+            declarations.push(deployer);
+            declarations.extend(rivals);
         }
     }
     let is_among = |one: &Deployer, all: &[&Deployer]| {

@@ -107,6 +107,24 @@ fn a_few_nested_deployers_do_not_make_the_others_leftovers() {
     let report = review(&[&nested[..], &apart].concat(), &[("previews/b.yaml", &sibling), ("apps/a.yaml", &invalid)]);
     assert_eq!(severities(&report, "cannot unmarshal"), ["error"], "{report}");
     expect(&report, "data loss", false);
+    let edits = [("previews/b.yaml", &*sibling), ("own/1.yaml", &one), ("apps/a.yaml", &invalid)];
+    let [old, new] =
+        [[&nested[..], &apart].concat(), [&nested[..], &apart[1..], &edits].concat()].map(|it| repository(&it));
+    let report = compare(old.path(), new.path());
+    assert_eq!(severities(&report, "cannot unmarshal"), ["error"], "{report}");
+    expect(&report, r#""action":"delete""#, false);
+}
+
+#[test]
+fn a_new_declaration_may_overwrite_a_leftover_of_the_same_name() {
+    let (parent, child) = (application("parent", "children"), application("child", "child"));
+    let nested = [("top/a.yaml", &*parent), ("children/a.yaml", &child), ("child/a.yaml", CONFIG_MAP)];
+    let files = [&nested[..], &[("own/a.yaml", APPLICATION), ("apps/a.yaml", CLAIM)]].concat();
+    for (name, path, expected) in [("shop", "child", &["warning"][..]), ("shop", "apps", &[]), ("other", "child", &[])]
+    {
+        let report = review(&files, &[("children/b.yaml", &application(name, path))]);
+        assert_eq!(severities(&report, "one of several declarations"), expected, "{report}");
+    }
 }
 
 #[test]
