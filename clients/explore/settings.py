@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `external`, `fails-without-crd`,
+It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`,
 `injects-ca`, `large`, `loses-lease`, `needs-crd`, `omits-readiness`, `one-replica`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
@@ -124,6 +124,8 @@ def reconcile(database: Json) -> None:
             send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}, "data": backup_settings}, tolerated=409)
         elif find(f"{CONFIG_MAPS}/backup"):
             send("DELETE", f"{CONFIG_MAPS}/backup")
+    if "exports" in BUGS:
+        export(database["spec"], owner)
     if "copies-if-changed" in BUGS:
         copy = {"metadata": {"name": "copy", "ownerReferences": [owner]}, "data": {"level": data.get("level", "")}}
         if not find(f"{CONFIG_MAPS}/copy"):
@@ -164,6 +166,22 @@ def reconcile(database: Json) -> None:
         ask_pod(database)
     if "ignores-conflict" in BUGS:
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"phase": "Ready"}}, tolerated=409)
+
+
+def export(spec: Json, owner: Json) -> None:
+    """Keeps a ConfigMap while the metrics are enabled, and another for their alerts."""
+    metrics = spec.get("metrics", {})
+    alerts = metrics.get("alerts", {}) if metrics.get("enabled") else {}
+    for name, section in {"metrics": metrics, "alerts": alerts}.items():
+        old = find(f"{CONFIG_MAPS}/{name}")
+        body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": {"port": str(section.get("port"))}}
+        if not section.get("enabled"):
+            if old:
+                send("DELETE", f"{CONFIG_MAPS}/{name}")
+        elif not old:
+            send("POST", CONFIG_MAPS, body)
+        elif old["data"] != body["data"] and f"keeps-{name}" not in BUGS:
+            send("PUT", f"{CONFIG_MAPS}/{name}", body)
 
 
 def ask_pod(database: Json) -> None:

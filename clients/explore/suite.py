@@ -371,6 +371,39 @@ def test_an_object_that_an_edit_adds_is_updated_by_another(work: Path) -> None:
     explore(work, 1, crd, "--replay", finding["replay"])
 
 
+def edit_metrics(work: Path, code: int, bugs: str, metrics: dict[str, Any], *arguments: str) -> dict[str, Any]:
+    """Explores a sample whose spec has only the metrics, with a schema that requires each of their fields."""
+
+    def schema(value: Any) -> dict[str, Any]:
+        if isinstance(value, dict):
+            return {"type": "object", "required": list(value), "properties": {key: schema(inner) for key, inner in value.items()}}
+        return {"type": "boolean" if isinstance(value, bool) else "integer"}
+
+    spec = {"metrics": metrics}
+    crd = (HERE / "crd.yaml").read_text().replace("{type: object, properties: {replicas: {type: integer}}}", json.dumps(schema(spec)))
+    (work / "crd").write_text(crd)
+    (work / "db").write_text(json.dumps({"apiVersion": "example.com/v1", "kind": "Database", "metadata": {"name": "db"}, "spec": spec}))
+    command = [f"--setup={work}/crd", f"--operator=./settings.py ignores-spec exports {bugs}", "--edits=4", f"{work}/db", "-ojson"]
+    report: dict[str, Any] = json.loads(explore(work, code, *command, *arguments).stdout)
+    return report
+
+
+def test_the_objects_behind_a_switch_are_updated(work: Path) -> None:
+    report = edit_metrics(work, 1, "keeps-metrics", {"enabled": False, "port": 80})
+    [finding] = report["findings"]
+    expect(finding["summary"], "ConfigMap default/metrics", "data.port", "without any fault")
+    assert report["fields"] == {"Database:spec.metrics.enabled": "applied", "Database:spec.metrics.port": "finding"}, report
+    explore(work, 1, f"--setup={work}/crd", "--replay", finding["replay"])
+    explore(work, 0, f"--setup={work}/crd", "--replay", finding["replay"], "--operator=./settings.py ignores-spec exports")
+
+
+def test_the_objects_behind_two_switches_are_updated(work: Path) -> None:
+    report = edit_metrics(work, 1, "keeps-alerts", {"enabled": False, "port": 80, "alerts": {"enabled": False, "port": 90}})
+    [finding] = report["findings"]
+    expect(finding["summary"], "ConfigMap default/alerts", "data.port", "without any fault")
+    assert report["fields"]["Database:spec.metrics.port"] == "applied", report
+
+
 def test_an_edit_that_writes_two_objects_gets_crashes_although_another_comes_first(work: Path) -> None:
     arguments = [with_field(work, "level: {type: string}"), "--operator=./settings.py copies-if-changed", "--edits=2", "small.yaml", "-ojson"]
     [finding] = json.loads(explore(work, 1, *arguments).stdout)["findings"]

@@ -40,17 +40,6 @@ impl Edit {
         paths.any(|path| path.contains("pause") || path.contains("suspend"))
     }
 
-    /// Returns one edit with the effect of this one and then another, if that changes a part of this one's value.
-    pub fn followed_by(&self, next: &Edit) -> Option<Edit> {
-        let mut value = self.value.clone()?;
-        let part = next.field.strip_prefix(&self.field[..])?.iter().try_fold(&mut value, |value, key| match value {
-            Value::Array(list) => list.get_mut(key.parse::<usize>().ok()?),
-            value => Some(value.as_object_mut()?.entry(key).or_insert(Value::Null)),
-        })?;
-        *part = next.value.clone()?;
-        Some(Edit { value: Some(value), ..self.clone() })
-    }
-
     /// Returns the edited object.
     pub fn apply(&self, manifest: &object::Value) -> Result<object::Value, Cause> {
         let mut root = to_json(manifest);
@@ -75,15 +64,9 @@ impl Edit {
     /// Returns a live object in which the edit's field is as in a manifest. An item is copied with its whole list.
     pub fn copy(&self, manifest: &object::Value, live: &object::Value) -> Result<object::Value, Cause> {
         let root = to_json(manifest);
-        let value_at = |field: &[String]| {
-            field.iter().try_fold(&root, |value, key| match value {
-                Value::Array(list) => list.get(key.parse::<usize>().ok()?),
-                value => value.get(key),
-            })
-        };
         let parent = self.field.split_last().map(|(_, parent)| parent);
-        let field = parent.filter(|parent| value_at(parent).is_some_and(Value::is_array)).unwrap_or(&self.field);
-        Edit { field: field.to_vec(), value: value_at(field).cloned(), ..self.clone() }.apply(live)
+        let field = parent.filter(|parent| value_at(&root, parent).is_some_and(Value::is_array)).unwrap_or(&self.field);
+        Edit { field: field.to_vec(), value: value_at(&root, field).cloned(), ..self.clone() }.apply(live)
     }
 }
 
@@ -92,7 +75,14 @@ pub(crate) fn to_json(manifest: &object::Value) -> Value {
     serde_json::from_slice(&object::json::to_vec(manifest)).unwrap_or_default()
 }
 
-/// Writes a phrase that can follow the name of a file.
+/// Returns the value to which some keys and list indexes lead.
+pub(crate) fn value_at<'a>(root: &'a Value, field: &[String]) -> Option<&'a Value> {
+    field.iter().try_fold(root, |value, key| match value {
+        Value::Array(list) => list.get(key.parse::<usize>().ok()?),
+        value => value.get(key),
+    })
+}
+
 fn has_blank_item(value: &Value, is_item: bool) -> bool {
     match value {
         Value::Array(list) => list.iter().any(|item| has_blank_item(item, true)),
@@ -101,6 +91,7 @@ fn has_blank_item(value: &Value, is_item: bool) -> bool {
     }
 }
 
+/// Writes a phrase that can follow the name of a file.
 impl fmt::Display for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {
@@ -137,15 +128,6 @@ mod tests {
     fn edit(field: &str, value: Value) -> Edit {
         let field = field.split('.').map(str::to_owned).collect();
         Edit { kind: String::new(), name: String::new(), field, value: Some(value) }
-    }
-
-    #[test]
-    fn only_an_edit_within_a_value_can_follow_it() {
-        let first = edit("spec.a", json!({"b": 1}));
-        for (field, expected) in [("spec.a.b", json!({"b": 2})), ("spec.a.c", json!({"b": 1, "c": 2}))] {
-            assert_eq!(first.followed_by(&edit(field, json!(2))), Some(edit("spec.a", expected)));
-        }
-        assert_eq!(first.followed_by(&edit("spec.b", json!(2))), None);
     }
 
     #[test]

@@ -237,12 +237,16 @@ fn signal(path: &str, value: &Value) -> Signal {
 /// The type of a condition is a statement, in which each word counts. Any other key is a compound, whose last word
 /// decides: `lastError` and `errorMessage` are errors, but `errorPage` is a page.
 fn subjects(name: &str) -> Vec<String> {
-    let words = |key| WORD.iter().flat_map(move |word| word.find_iter(key)).map(|word| word.as_str().to_lowercase());
     if let Some(condition) = name.strip_prefix(".conditions.") {
         return words(condition).collect();
     }
     let is_subject = |word: &String| !matches!(word.trim_end_matches('s'), "message" | "msg" | "reason");
     name.split('.').filter_map(|key| words(key).filter(is_subject).last()).collect()
+}
+
+/// Returns the words of a name, in lowercase.
+pub(crate) fn words(name: &str) -> impl Iterator<Item = String> {
+    WORD.iter().flat_map(move |word| word.find_iter(name)).map(|word| word.as_str().to_lowercase())
 }
 
 fn mentions(text: &str, parts: &[&str]) -> bool {

@@ -36,10 +36,19 @@ const STRINGS: [(&[&str], &str); 9] = [
 pub(crate) struct Candidate {
     /// The field as `KIND:PATH`, in which `*` stands for a list item.
     pub field: String,
+    /// The keys and list indexes that lead to the field.
+    pub leaf: Vec<String>,
     /// Absent if no other valid value was found.
     pub edit: Option<Edit>,
     /// Lower ranks are tried first.
     pub rank: u64,
+}
+
+impl Candidate {
+    /// Returns whether the edit also adds the section that contains the field.
+    pub fn adds_section(&self) -> bool {
+        self.edit.as_ref().is_some_and(|edit| edit.value.is_some() && edit.field.len() < self.leaf.len())
+    }
 }
 
 /// Returns the schema of a manifest's version, if one of the manifests is its CRD.
@@ -51,17 +60,19 @@ pub(crate) fn schema<'a>(sample: &Manifest, mut manifests: impl Iterator<Item = 
     Some(to_json(served.at(&["schema", "openAPIV3Schema"])?))
 }
 
-/// Returns a change of each field of the spec, and a removal of each optional field that the sample has.
+/// Returns a change of each field of the spec, and a removal of each optional field that the sample has. Of a list,
+/// they change the item that one of the `earlier` edits has added, or else the first.
 ///
 /// Reports and replay files show the edits, so an edit repeats no value of the sample. It neither varies a value nor
 /// names a map key for which `is_confidential` holds.
 pub(crate) fn candidates(
     sample: &Manifest,
     schema: &Value,
+    earlier: &[Edit],
     seed: u64,
     is_confidential: &dyn Fn(&str) -> bool,
 ) -> Vec<Candidate> {
-    let walk = Walk { seed, is_confidential };
+    let walk = Walk { earlier, seed, is_confidential };
     let root = to_json(&sample.object);
     let changes = walk.changes(&schema["properties"]["spec"], &root["spec"], &["spec".to_owned()]);
     let mut siblings = BTreeMap::<Vec<String>, u64>::new();
@@ -81,7 +92,7 @@ pub(crate) fn candidates(
             field,
             value,
         });
-        Candidate { field, edit, rank }
+        Candidate { field, leaf: change.leaf, edit, rank }
     });
     candidates.collect()
 }
@@ -129,6 +140,7 @@ impl Change {
 }
 
 struct Walk<'a> {
+    earlier: &'a [Edit],
     seed: u64,
     is_confidential: &'a dyn Fn(&str) -> bool,
 }
@@ -156,8 +168,10 @@ impl Walk<'_> {
             }
             "array" => {
                 let mut changes = vec![Change { edit: self.with_item(schema, current, path), ..own(None) }];
-                if let Some(first) = items(current).first() {
-                    changes.extend(self.changes(&schema["items"], first, &[path, &["0".to_owned()]].concat()));
+                let mut edited = self.earlier.iter().filter_map(|edit| edit.field.strip_prefix(path)?.first());
+                let index = edited.next_back().and_then(|key| key.parse::<usize>().ok()).unwrap_or(0);
+                if let Some(item) = items(current).get(index) {
+                    changes.extend(self.changes(&schema["items"], item, &[path, &[index.to_string()]].concat()));
                 }
                 changes
             }
@@ -368,7 +382,7 @@ mod tests {
         let schema = format!("properties: {{spec: {{type: object, required: [r], properties: {{{properties}}}}}}}");
         let schema = to_json(&object::yaml::parse(schema.as_bytes()).unwrap());
         let sample = Manifest::of(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, spec: {spec}}}"));
-        let candidates = candidates(&sample, &schema, seed, &|text| text.contains("73619284"));
+        let candidates = candidates(&sample, &schema, &[], seed, &|text| text.contains("73619284"));
         for edit in candidates.iter().flat_map(|it| &it.edit) {
             assert_ne!(edit.apply(&sample.object).unwrap(), sample.object, "{edit}");
         }
@@ -438,6 +452,15 @@ mod tests {
             let edits = generate(properties, spec, 0).into_iter().flat_map(|candidate| candidate.edit);
             assert_eq!(Vec::from_iter(edits.map(|edit| edit.to_string())).join("; "), expected);
         }
+    }
+
+    #[test]
+    fn the_item_that_an_earlier_edit_has_added_is_edited() {
+        let sample = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a}, spec: {l: [{a: 1}, {a: 5}]}}");
+        let field = ["spec", "l", "1"].map(str::to_owned).into();
+        let earlier = [Edit { kind: "Db".into(), name: "a".into(), field, value: Some(json!({"a": 5})) }];
+        let mut edits = candidates(&sample, &Value::Null, &earlier, 0, &|_| false).into_iter().flat_map(|it| it.edit);
+        assert!(edits.any(|edit| edit.to_string() == "with spec.l.1.a=6"));
     }
 
     /// Returns for how many of 100 seeds an edit of a field with this prefix comes first.

@@ -39,7 +39,8 @@ pub(crate) fn ranks(planned: &[Planned<'_>]) -> Vec<Rank> {
 /// Returns the rank of a perturbation that is the first of its case.
 fn first_rank(planned: &Planned<'_>) -> Rank {
     let Perturbation { step, fault, early_step } = planned.perturbation;
-    let is_edit = |step: usize| planned.actions.get(step.wrapping_sub(1)).is_some_and(|action| action.edit.is_some());
+    let is_edit =
+        |step: usize| planned.actions.get(step.wrapping_sub(1)).is_some_and(|action| !action.edits.is_empty());
     match fault {
         // The operator sees the manifest from before the edit, and the objects that the edit has added.
         Fault::StaleRestart { from, before: None, .. } if is_edit(*from) => 0,
@@ -83,7 +84,7 @@ mod tests {
     fn reranked(faults: Vec<(usize, Rank, Fault)>) -> Vec<Rank> {
         let sample = Action::new("sample".parse().unwrap(), Vec::new());
         let edit = Edit { kind: String::new(), name: String::new(), field: vec!["spec".into()], value: None };
-        let actions = [sample.clone(), Action { edit: Some(edit), ..sample.clone() }, sample];
+        let actions = [sample.clone(), Action { edits: vec![edit], ..sample.clone() }, sample];
         let perturbations =
             faults.into_iter().map(|(step, rank, fault)| (rank, Perturbation { step, fault, early_step: false }));
         let perturbations: Vec<_> = perturbations.collect();

@@ -35,7 +35,7 @@ impl Reference {
             matches!(perturbation.fault, Fault::Crash { .. } | Fault::Restart {} | Fault::StaleRestart { .. });
         let (sequence, step) = (&self.sequence, perturbation.last_step());
         if step < sequence.first_new {
-            let precedes_edit = sequence.actions.get(step).is_some_and(|next| next.edit.is_some());
+            let precedes_edit = sequence.actions.get(step).is_some_and(|next| !next.edits.is_empty());
             return matches!(perturbation.fault, Fault::Upgrade {}) && precedes_edit;
         }
         !sequence.is_extra(step) || is_restart && !perturbation.early_step
@@ -268,7 +268,8 @@ mod tests {
             (Some(&edit), Fault::Restart {}, 2, false),
             (None, Fault::Upgrade {}, 2, false),
         ] {
-            let actions = vec![sample.clone(), sample.clone(), Action { edit: edit.cloned(), ..sample.clone() }];
+            let actions =
+                vec![sample.clone(), sample.clone(), Action { edits: Vec::from_iter(edit.cloned()), ..sample.clone() }];
             let reference = Reference::new(Sequence::new(actions, 3), Vec::new());
             assert_eq!(reference.includes(&Perturbation { step, fault, early_step: false }), expected);
         }

@@ -30,7 +30,7 @@ pub struct Replay {
     /// Whether the finding comes from an exploration with only the settings of the first format.
     #[serde(default, rename = "lenient", skip_serializing_if = "std::ops::Not::not")]
     is_lenient: bool,
-    /// The generated changes of the scenario's steps.
+    /// The generated changes of the scenario's steps. Those of one step are applied in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) edits: Vec<EditedStep>,
     /// The number of objects of each kind that the operator wrote. With fewer, a replay has no result.
@@ -53,8 +53,9 @@ impl Replay {
     /// Returns a replay of some steps, which replace those of the scenario, without a perturbation.
     pub(crate) fn new(scenario: &Scenario, checks: Checks, strictness: Strictness, actions: &[Action]) -> Replay {
         let steps = actions.iter().map(|action| action.step.clone()).collect();
-        let edits =
-            (1..).zip(actions).filter_map(|(step, action)| Some(EditedStep { step, edit: action.edit.clone()? }));
+        let edits = (1..)
+            .zip(actions)
+            .flat_map(|(step, action)| action.edits.iter().map(move |edit| EditedStep { step, edit: edit.clone() }));
         Replay {
             version: VERSION,
             scenario: Scenario { steps, ..scenario.clone() },
@@ -95,15 +96,15 @@ impl Replay {
     fn is_part_of(&self, actions: &[Action]) -> bool {
         let mut actions = actions.iter();
         (1..).zip(&self.scenario.steps).all(|(number, step)| {
-            let edit = self.edits.iter().find(|edited| edited.step == number).map(|edited| &edited.edit);
-            actions.any(|action| action.step == *step && action.edit.as_ref() == edit)
+            let edits = self.edits.iter().filter(|edited| edited.step == number).map(|edited| &edited.edit);
+            actions.any(|action| action.step == *step && action.edits.iter().eq(edits.clone()))
         })
     }
 
     /// Returns whether `actions` edit the same fields as its steps, with any values.
     pub(crate) fn edits_same_fields(&self, actions: &[Action]) -> bool {
         let own = self.edits.iter().map(|edited| (&edited.edit.kind, &edited.edit.field));
-        let other = actions.iter().flat_map(|action| &action.edit).map(|edit| (&edit.kind, &edit.field));
+        let other = actions.iter().flat_map(|action| &action.edits).map(|edit| (&edit.kind, &edit.field));
         own.eq(other)
     }
 
@@ -162,7 +163,7 @@ mod tests {
         let fixture = Replay::parse(include_bytes!("../fixtures/replay-2.yaml")).unwrap();
         // A capital letter is an edited step.
         let action = |name: char| Action {
-            edit: name.is_uppercase().then(|| fixture.edits[0].edit.clone()),
+            edits: Vec::from_iter(name.is_uppercase().then(|| fixture.edits[0].edit.clone())),
             ..Action::new(name.to_lowercase().to_string().parse().unwrap(), Vec::new())
         };
         let actions = |names: &str| names.chars().map(action).collect::<Vec<_>>();
@@ -179,10 +180,10 @@ mod tests {
         let replay = Replay { perturbation, ..Replay::parse(SECOND.as_bytes()).unwrap() };
         let own = replay.edits[0].edit.clone();
         let is_related =
-            |edit| replay.is_related(&[Action { edit, ..Action::new("a".parse().unwrap(), Vec::new()) }], &fault);
-        assert!(is_related(Some(Edit { value: None, ..own.clone() })));
-        assert!(!is_related(Some(Edit { field: vec!["spec".into()], ..own })));
-        assert!(!is_related(None));
+            |edits| replay.is_related(&[Action { edits, ..Action::new("a".parse().unwrap(), Vec::new()) }], &fault);
+        assert!(is_related(vec![Edit { value: None, ..own.clone() }]));
+        assert!(!is_related(vec![Edit { field: vec!["spec".into()], ..own }]));
+        assert!(!is_related(Vec::new()));
     }
 
     #[test]

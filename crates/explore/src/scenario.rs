@@ -131,8 +131,8 @@ impl From<Step> for String {
 pub(crate) struct Action {
     pub step: Step,
     pub manifests: Vec<Manifest>,
-    /// The generated change by which the manifests differ from the step's file.
-    pub edit: Option<Edit>,
+    /// The generated changes by which the manifests differ from the step's file, in order.
+    pub edits: Vec<Edit>,
     /// The edits whose fields are all that this step changes, if it follows another version of the same file.
     pub changes: Vec<Edit>,
 }
@@ -179,7 +179,7 @@ impl Action {
     /// Returns a step in which Namespaces and CRDs precede the objects that may need them.
     pub fn new(step: Step, mut manifests: Vec<Manifest>) -> Action {
         manifests.sort_by_key(|it| !matches!(it.id.builtin_kind(), "Namespace" | "CustomResourceDefinition"));
-        Action { step, manifests, edit: None, changes: Vec::new() }
+        Action { step, manifests, edits: Vec::new(), changes: Vec::new() }
     }
 
     /// Removes the fields without a value, such as `tls:`. Samples are written for `kubectl apply`, which ignores them,
@@ -188,10 +188,11 @@ impl Action {
         self.manifests.iter_mut().for_each(|manifest| manifest.object.remove_nulls());
     }
 
-    /// Returns this step with one field changed.
+    /// Returns this step with one more field changed.
     pub fn edited(&self, edit: &Edit) -> Result<Action, Error> {
         let path = PathBuf::from(self.step.to_string());
-        let mut action = Action { edit: Some(edit.clone()), ..self.clone() };
+        let mut action = self.clone();
+        action.edits.push(edit.clone());
         let manifest = action.manifests.iter_mut().find(|it| it.id.kind == edit.kind && it.id.name == edit.name);
         let manifest = manifest.ok_or_else(|| Error::input(&path, format!("it has no {} {}", edit.kind, edit.name)))?;
         manifest.object = edit.apply(&manifest.object).map_err(|cause| Error::input(&path, cause))?;
@@ -200,8 +201,10 @@ impl Action {
 
     /// Returns this step as it is taken after another one.
     pub fn after(&self, previous: Option<&Action>) -> Action {
-        let same_file = previous.filter(|previous| previous.step == self.step);
-        let changes = same_file.into_iter().flat_map(|previous| previous.edit.iter().chain(&self.edit));
+        let Some(previous) = previous.filter(|previous| previous.step == self.step) else { return self.clone() };
+        let common = previous.edits.iter().zip(&self.edits).take_while(|(old, new)| old == new).count();
+        // An edit may lie within the value of an earlier one, so the last is undone first.
+        let changes = previous.edits[common..].iter().rev().chain(&self.edits[common..]);
         Action { changes: changes.cloned().collect(), ..self.clone() }
     }
 
@@ -216,10 +219,11 @@ impl Action {
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.edit {
-            Some(edit) => write!(f, "{} ({edit})", self.step),
-            None => self.step.fmt(f),
+        if self.edits.is_empty() {
+            return self.step.fmt(f);
         }
+        let edits = Vec::from_iter(self.edits.iter().map(Edit::to_string));
+        write!(f, "{} ({})", self.step, edits.join(", "))
     }
 }
 
@@ -362,7 +366,7 @@ impl Sequence {
                 actions.iter().rfind(|it| it.declares(id)).is_some_and(|it| matches!(it.step, Step::Apply(_)))
             };
             if action.manifests.iter().any(|it| it.id.builtin_kind().is_empty() && exists(&it.id)) {
-                actions.push(Action { step: Step::Delete(path.clone()), edit: None, ..action.clone() });
+                actions.push(Action { step: Step::Delete(path.clone()), edits: Vec::new(), ..action.clone() });
             }
         }
         (actions.len() > self.actions.len()).then(|| Sequence::new(actions, self.actions.len() + 1))

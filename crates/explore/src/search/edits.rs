@@ -1,30 +1,40 @@
 //! Tries generated edits and their reverts, and records which fields they have covered.
 
+use super::follow_ups::{Addition, added_objects};
 use super::history::{Comparison, Failure, History, SAMPLES};
-use crate::edit::Edit;
+use crate::edit::{Edit, to_json};
 use crate::generate::{self, Candidate};
 use crate::recording::Recording;
 use crate::reference;
 use crate::rig::Rejection;
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Id, Symptom};
+use crate::state::{Id, Object, Symptom};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, inputs};
-use serde_json::Value;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// How often edits are selected. Each further round replaces those that were rejected, which have tested nothing.
 const ROUNDS: usize = 3;
-/// The number of edits of a value that the sample lacks, and for which the operator creates objects.
-const SEQUELS: usize = 2;
+/// The number of edits that can build on each other, as a switch, a switch within its section, and a setting do.
+const MAX_STACKED: usize = 3;
+/// The number of follow-ups at each depth, for each edit that the user has requested.
+const FOLLOW_UPS_PER_EDIT: usize = 2;
 
 /// A generated edit of an object that one of the user's steps applies.
 struct Case {
     /// The index of that step.
     sample: usize,
-    /// An edit of the same field that comes first, and to which the revert returns.
-    earlier: Option<Edit>,
+    /// The edits that come first, and to which the revert returns.
+    earlier: Vec<Edit>,
     candidate: Candidate,
+}
+
+impl Case {
+    /// Returns whether one of its edits sets a made-up value.
+    fn is_guess(&self) -> bool {
+        self.earlier.iter().chain(&self.candidate.edit).any(|edit| edit.is_guess(generate::WORD))
+    }
 }
 
 /// The result of an edit and its revert.
@@ -34,11 +44,13 @@ struct Tried {
     turnover: Vec<BTreeSet<(Id, bool)>>,
     /// The resource of each object that the operator writes after the edit, other than the edited ones.
     written: Vec<String>,
+    /// The objects that the operator adds after the edit, if that step is right.
+    added: Vec<Arc<Object>>,
 }
 
 impl From<Coverage> for Tried {
     fn from(coverage: Coverage) -> Tried {
-        Tried { coverage, turnover: Vec::new(), written: Vec::new() }
+        Tried { coverage, turnover: Vec::new(), written: Vec::new(), added: Vec::new() }
     }
 }
 
@@ -72,44 +84,70 @@ impl History<'_> {
         if let Some(doubt) = edit_shortfall(&results) {
             search.outcome.lock().doubt(doubt, &search.checks.accept);
         }
-        if self.try_cases(&self.sequels(&cases, &tried)?)?.iter().any(|it| it.coverage == Coverage::Untried) {
-            search.warn("not every object that an edit adds was updated by another edit; raise --time".to_owned());
-        }
         let right = cases.iter().zip(&tried).filter(|(_, result)| deletes && !result.turnover.is_empty());
         search.in_parallel(&Vec::from_iter(right), |(case, _)| self.try_deletion(case))?;
-        self.sequences(&cases, &tried)
+        let sequences = self.sequences(&cases, &tried)?;
+        self.try_follow_ups(cases, tried)?;
+        Ok(sequences)
     }
 
     fn try_cases(&self, cases: &[Case]) -> Result<Vec<Tried>, Error> {
         self.search.in_parallel(cases, |case| {
             let result = if self.is_late() { Coverage::Untried.into() } else { self.try_edit(case)? };
-            self.cover(&case.candidate, result.coverage);
+            // The section alone may have caused the objects, so only a follow-up can cover the field.
+            let is_unproved =
+                result.coverage == Coverage::Applied && case.candidate.adds_section() && !result.added.is_empty();
+            self.cover(&case.candidate, if is_unproved { Coverage::Untried } else { result.coverage });
             Ok(result)
         })
     }
 
-    /// Returns further edits of each value that makes the operator create other objects than the earlier ones. Its
-    /// revert deletes those objects, so nothing else updates them.
-    fn sequels(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Case>, Error> {
-        let mut created = BTreeSet::new();
-        let mut sequels = Vec::new();
-        for (case, result) in cases.iter().zip(tried).filter(|(_, result)| result.coverage == Coverage::Applied) {
-            let known = created.len();
-            created.extend(result.turnover.iter().take(1).flatten().filter(|(_, is_created)| *is_created));
-            let Some(first) = case.candidate.edit.as_ref().filter(|_| created.len() > known) else { continue };
-            let edited = self.given.sequence.actions[case.sample].edited(first)?;
-            let own = edited.manifests.iter().filter(|it| it.id.kind == first.kind && it.id.name == first.name);
-            let mut candidates = Vec::from_iter(own.flat_map(|manifest| self.candidates(manifest).unwrap_or_default()));
-            candidates.sort_by_key(|candidate| candidate.rank);
-            let sequel = |candidate: Candidate| {
-                // A switch may only turn the objects off again.
-                let next = candidate.edit.as_ref().filter(|next| !matches!(next.value, Some(Value::Bool(_))))?;
-                let candidate = Candidate { edit: Some(first.followed_by(next)?), ..candidate };
-                Some(Case { sample: case.sample, earlier: Some(first.clone()), candidate })
-            };
-            sequels.extend(candidates.into_iter().filter_map(sequel).take(SEQUELS));
+    /// Tries further edits on top of each one that adds other objects than the earlier ones.
+    fn try_follow_ups(&self, mut cases: Vec<Case>, mut tried: Vec<Tried>) -> Result<(), Error> {
+        let mut known = BTreeSet::new();
+        for _ in 1..MAX_STACKED {
+            let mut selected = Vec::new();
+            for (case, result) in cases.iter().zip(&tried) {
+                let count = known.len();
+                known.extend(result.added.iter().map(|object| object.stable_id()));
+                // Each further replica has objects of its own, but they are like those of the previous one.
+                let is_repeated = case.earlier.iter().any(|edit| edit.field == case.candidate.leaf);
+                if known.len() > count && !is_repeated {
+                    selected.extend(self.follow_ups(case, &result.added)?.into_iter().enumerate());
+                }
+            }
+            // Every addition gets its likeliest edit before any gets its second.
+            selected.sort_by_key(|(position, _)| *position);
+            let limit = self.search.checks.edits.saturating_mul(FOLLOW_UPS_PER_EDIT);
+            let is_cut = selected.len() > limit;
+            cases = selected.into_iter().map(|(_, case)| case).take(limit).collect();
+            tried = self.try_cases(&cases)?;
+            let is_late = tried.iter().any(|result| result.coverage == Coverage::Untried);
+            if is_late || is_cut {
+                let flag = if is_late { "--time" } else { "--edits" };
+                self.search.warn(format!("not every field of the objects that edits add was edited; raise {flag}"));
+            }
         }
-        Ok(sequels)
+        Ok(())
+    }
+
+    /// Returns the edits that may update the objects which a case has added, the likeliest first.
+    fn follow_ups(&self, case: &Case, objects: &[Arc<Object>]) -> Result<Vec<Case>, Error> {
+        let steps = self.steps(case)?;
+        let (Some(edit), Some(edited)) = (&case.candidate.edit, steps.last()) else { return Ok(Vec::new()) };
+        let Some(manifest) = edited.manifests.iter().find(|it| it.id.kind == edit.kind && it.id.name == edit.name)
+        else {
+            return Ok(Vec::new());
+        };
+        let versions = Vec::from_iter(steps.iter().flat_map(|step| &step.manifests).map(|it| to_json(&it.object)));
+        let is_new_version =
+            |edit: &Edit| edit.apply(&manifest.object).is_ok_and(|new| !versions.contains(&to_json(&new)));
+        let mut candidates = self.candidates(manifest, &edited.edits).unwrap_or_default();
+        candidates.retain(|candidate| candidate.edit.as_ref().is_some_and(is_new_version));
+        let addition = Addition { manifest, leaf: &case.candidate.leaf, objects };
+        let selected = addition.follow_ups(candidates, &self.search.outcome.lock().fields);
+        let follow_up = |candidate| Case { sample: case.sample, earlier: edited.edits.clone(), candidate };
+        Ok(selected.into_iter().map(follow_up).collect())
     }
 
     /// Selects the first effective edit for all faults. Each edit that creates or deletes another object than the
@@ -151,39 +189,44 @@ impl History<'_> {
                 if actions[..index].iter().any(|earlier| earlier.declares(&manifest.id)) {
                     continue;
                 }
-                let Some(candidates) = self.candidates(manifest) else { continue };
+                let Some(candidates) = self.candidates(manifest, &[]) else { continue };
                 if index >= self.given.declarative_steps() {
                     self.search
                         .warn(format!("{} was not edited, because a command changes objects before it", manifest.id));
                     continue;
                 }
-                cases.extend(candidates.into_iter().map(|candidate| Case { sample: index, earlier: None, candidate }));
+                cases.extend(candidates.into_iter().map(|candidate| Case {
+                    sample: index,
+                    earlier: Vec::new(),
+                    candidate,
+                }));
             }
         }
         cases
     }
 
-    /// Returns the possible edits of a manifest, if its CRD is known.
-    fn candidates(&self, manifest: &Manifest) -> Option<Vec<Candidate>> {
+    /// Returns the possible edits of a manifest that has had some `earlier` ones, if its CRD is known.
+    fn candidates(&self, manifest: &Manifest, earlier: &[Edit]) -> Option<Vec<Candidate>> {
         let actions = self.search.runner.setup.iter().chain(&self.given.sequence.actions);
         let schema = generate::schema(manifest, actions.flat_map(|action| &action.manifests))?;
         let secrets = reference::secrets(&self.given.runs.read_recursive());
         let is_confidential = |text: &str| !secrets.found_in(&text.into()).is_empty();
-        Some(generate::candidates(manifest, &schema, self.search.checks.seed, &is_confidential))
+        Some(generate::candidates(manifest, &schema, earlier, self.search.checks.seed, &is_confidential))
     }
 
-    /// Returns the steps that prepare the sample, followed by the edits.
+    /// Returns the steps that prepare the sample, followed by one with any earlier edits, and one with all.
     fn steps(&self, case: &Case) -> Result<Vec<Action>, Error> {
         let mut actions = inputs::around(&self.given.sequence.actions[..self.given.declarative_steps()], case.sample);
-        for edit in case.earlier.iter().chain(&case.candidate.edit) {
-            actions.push(actions[case.sample].edited(edit)?);
-        }
+        let base = case.earlier.iter().try_fold(actions[case.sample].clone(), |action, edit| action.edited(edit))?;
+        let edited = case.candidate.edit.as_ref().map(|edit| base.edited(edit)).transpose()?;
+        actions.extend((!case.earlier.is_empty()).then_some(base));
+        actions.extend(edited);
         Ok(actions)
     }
 
     fn try_edit(&self, case: &Case) -> Result<Tried, Error> {
         let mut actions = self.steps(case)?;
-        let original = if case.earlier.is_some() { actions.len() - 2 } else { case.sample };
+        let original = if case.earlier.is_empty() { case.sample } else { actions.len() - 2 };
         actions.push(actions[original].clone());
         let run = self.run(&actions)?;
         let (coverage, right_steps) = self.judge_edit(case, &actions, &run)?;
@@ -202,6 +245,7 @@ impl History<'_> {
             coverage,
             turnover: steps.map(|step| reference::turnover(&run, step)).collect(),
             written: written.into_iter().map(|(resource, _)| resource.clone()).collect(),
+            added: if right_steps > 0 { added_objects(&run, actions.len() - 1) } else { Vec::new() },
         })
     }
 
@@ -271,7 +315,7 @@ impl History<'_> {
             let mut comparison = self.compare(&actions[..step], run, SAMPLES)?;
             // The operator has passed on a made-up value that the server does not accept. That tests nothing.
             if let Comparison::Impossible(failure) = &mut comparison
-                && case.candidate.edit.as_ref().is_some_and(|edit| edit.is_guess(generate::WORD))
+                && case.is_guess()
                 && failure.unresolved.iter().any(Rejection::is_invalid)
             {
                 unresolved.retain(|request| !request.is_invalid());
@@ -293,7 +337,7 @@ impl History<'_> {
                 Comparison::Impossible(Failure { symptoms, unresolved }) => {
                     match symptoms.first().filter(|it| !it.is_rejected_step()) {
                         Some(symptom) => {
-                            let mut direct = actions[..edit_step - 1 - usize::from(case.earlier.is_some())].to_vec();
+                            let mut direct = actions[..edit_step - 1 - usize::from(!case.earlier.is_empty())].to_vec();
                             direct[case.sample] = actions[step - 1].clone();
                             return Ok((self.judge_failure(&direct, run, symptom)?, 0));
                         }

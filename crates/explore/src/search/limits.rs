@@ -112,7 +112,7 @@ impl Search<'_> {
             let applies_resource = matches!(action.step, Step::Apply(_))
                 && action.manifests.iter().any(|manifest| manifest.id.builtin_kind().is_empty());
             if is_replay
-                && action.edit.is_some()
+                && !action.edits.is_empty()
                 && !has_findings
                 && !inputs::is_effective_edit(actions, step, &runs[0].checkpoints)
             {

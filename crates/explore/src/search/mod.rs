@@ -1,6 +1,7 @@
 //! Schedules the runs, confirms divergences and groups them.
 
 mod edits;
+mod follow_ups;
 mod history;
 mod limits;
 mod tolerated;

@@ -26,7 +26,7 @@ impl History<'_> {
         if matches!(action.step, Step::Apply(_)) {
             let new = replacements(run, actions.len()).into_iter().filter(|(symptom, _)| self.is_new(symptom));
             hints.extend(new.map(|(symptom, remark)| format!("after `{steps}`, {symptom}{remark}")));
-            if earlier.iter().all(|earlier| earlier.edit.is_none()) && !inputs::has_effect(action, before, after) {
+            if earlier.iter().all(|earlier| earlier.edits.is_empty()) && !inputs::has_effect(action, before, after) {
                 hints.push(format!("the operator changes nothing after `{action}`"));
             }
         }

@@ -157,11 +157,12 @@ fn field_coverage(outcome: &Outcome) -> Option<String> {
         (Coverage::Inconclusive, "inconclusive"),
         (Coverage::Rejected, "rejected"),
     ];
-    let edited: usize = results.iter().map(|(coverage, _)| count(*coverage)).sum();
+    // An edit without an effect tests nothing, because its field may depend on a switch that is off.
+    let covered = count(Coverage::Applied) + count(Coverage::Finding);
     let parts = results.iter().filter(|(it, _)| count(*it) > 0).map(|(it, words)| format!("; {} {words}", count(*it)));
     let fields = counted(outcome.fields.len() as u64, "field");
     (!outcome.fields.is_empty())
-        .then(|| format!("Edited {edited} of {fields}, which -o json lists{}.", parts.collect::<String>()))
+        .then(|| format!("Covered {covered} of {fields}, which -o json lists{}.", parts.collect::<String>()))
 }
 
 /// Selects at most `limit` hints, in order. Generated edits repeat a few sentences with other steps, so each sentence
