@@ -48,6 +48,14 @@ def reconcile(database: Json) -> None:
     if "panics" in BUGS and database["spec"]["replicas"] > 1:
         print("ERROR Observed a panic: invalid memory address", flush=True)
         return
+    if "fails-on-switch" in BUGS:
+        is_on = any(value is True for value in database["spec"].values())
+        if not is_on or "complains" in BUGS:
+            progress = {"observedGeneration": database["metadata"]["generation"], "ready": not is_on}
+            send("PUT", f"{DATABASES}/{name}/status", database | {"status": progress}, tolerated=409)
+        if is_on:
+            print("" if "quiet" in BUGS else f'ERROR Reconciler error {{"name": "{name}", "error": "no port"}}\n' * 4, flush=True)
+            return
     if "external" in BUGS:
         report_external_work(database)
         return

@@ -347,6 +347,13 @@ def test_an_exit_after_each_edited_field_is_its_own_finding(work: Path) -> None:
     assert edits == ["spec.backup=true)", "spec.tls=true)"], findings
 
 
+def test_a_switch_that_silently_stops_the_operator_is_no_result(work: Path) -> None:
+    for switch, bugs, code in [("tls", "", 2), ("enableTls", "quiet", 2), ("tls", "complains", 0), ("unmanaged", "quiet", 0)]:
+        arguments = [with_switches(work, switch), f"--operator=./settings.py fails-on-switch {bugs}", "--edits=2", "small.yaml"]
+        message = f"no longer reconciles Database default/db after `small.yaml (with spec.{switch}=true)`"
+        assert (message in explore(work, code, *arguments).stderr) == (code == 2), bugs
+
+
 def test_an_edit_that_adds_an_object_gets_stale_restarts_although_another_comes_first(work: Path) -> None:
     # With this seed, the switch is the first effective edit.
     arguments = [with_switches(work, "debug"), "--operator=./databases.py trusts-cache", "--edits=2", "--seed=9", "small.yaml", "-ojson"]

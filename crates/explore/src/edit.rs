@@ -35,9 +35,18 @@ impl Edit {
 
     /// Returns whether it may tell the operator to leave the resource alone, even when that is deleted.
     pub fn pauses(&self) -> bool {
+        self.leaves().any(|(path, _)| path.contains("pause") || path.contains("suspend"))
+    }
+
+    /// Returns whether it enables a feature, which cannot be a request to leave the resource alone.
+    pub fn enables(&self) -> bool {
+        self.leaves().any(|(path, value)| path.contains("enable") && value == true) && !self.pauses()
+    }
+
+    /// Returns the scalars that it sets, each with its whole path in lowercase.
+    fn leaves(&self) -> impl Iterator<Item = (String, Value)> {
         let fields = self.value.iter().flat_map(|value| flatten(value, |_| false));
-        let mut paths = fields.map(|(path, _)| format!("{}{path}", self.field.join(".")).to_lowercase());
-        paths.any(|path| path.contains("pause") || path.contains("suspend"))
+        fields.map(|(path, value)| (format!("{}{path}", self.field.join(".")).to_lowercase(), value))
     }
 
     /// Returns the edited object.

@@ -38,6 +38,8 @@ pub(crate) struct Candidate {
     pub field: String,
     /// The keys and list indexes that lead to the field.
     pub leaf: Vec<String>,
+    /// Whether the schema lists every value of the field, so that the new one is not made up.
+    pub is_switch: bool,
     /// Absent if no other valid value was found.
     pub edit: Option<Edit>,
     /// Lower ranks are tried first.
@@ -92,7 +94,7 @@ pub(crate) fn candidates(
             field,
             value,
         });
-        Candidate { field, leaf: change.leaf, edit, rank }
+        Candidate { field, leaf: change.leaf, is_switch: change.is_switch, edit, rank }
     });
     candidates.collect()
 }
@@ -124,6 +126,7 @@ impl Reach {
 struct Change {
     leaf: Vec<String>,
     is_in_sample: bool,
+    is_switch: bool,
     reach: Reach,
     /// The path to set and its value. The path is that of the leaf, or of its highest ancestor that is absent.
     edit: Option<(Vec<String>, Option<Value>)>,
@@ -155,6 +158,7 @@ impl Walk<'_> {
         let own = |value: Option<Value>| Change {
             leaf: path.to_vec(),
             is_in_sample: !current.is_null(),
+            is_switch: type_of(schema, current) == "boolean" || schema["enum"].is_array(),
             reach: Reach::of(schema, current, name),
             edit: value.map(|value| (path.to_vec(), Some(value))),
         };
@@ -207,7 +211,7 @@ impl Walk<'_> {
                     // Near the top, an object is a whole feature. Operators often forget that it can be absent.
                     let is_section = current[key].is_object() && path.len() <= 2;
                     let reach = if is_section { Reach::Structure } else { Reach::Setting };
-                    changes.push(Change { edit, leaf, is_in_sample: true, reach });
+                    changes.push(Change { edit, leaf, is_in_sample: true, is_switch: false, reach });
                 }
             }
         }

@@ -1,11 +1,13 @@
 //! Decides whether the operator has finished its work in some undisturbed steps.
 
-use crate::evidence::never_ready;
+use crate::checks::Strictness;
+use crate::evidence::{halted, never_ready, problems};
 use crate::recording::Course;
 use crate::rig::Rejection;
-use crate::state::{Id, Rules};
+use crate::state::{Id, Object, Rules};
+use crate::workloads::has_unready_pods;
 use std::collections::BTreeSet;
-use std::fmt;
+use std::{fmt, slice};
 
 /// A sign that the operator has stopped before the end of its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,6 +42,22 @@ pub(crate) fn of<'a>(course: Course<'a>, rules: &Rules) -> BTreeSet<Shortcoming<
     let unready = unready.map(|id| Shortcoming::Unready { id, awaits_pods: awaits_pods(&id.name) });
     let childless = course.children().is_empty().then_some(Shortcoming::Childless);
     rejected.chain(failing).chain(unready).chain(childless).collect()
+}
+
+/// Returns the custom resources whose reconciliation has stopped in the last step, although their status does not report
+/// that and no Pod is awaited. If `needs_response` is set, a status that stays at the previous generation shows that too.
+pub(crate) fn silently_stopped(course: Course<'_>, needs_response: bool) -> Vec<&Id> {
+    let ([.., before, after], [.., earlier, last]) = (course.checkpoints, course.activities) else { return Vec::new() };
+    let mut reporting = halted(before, problems(after));
+    reporting.extend(never_ready(slice::from_ref(after), Strictness::Strict));
+    let has_stopped = |object: &Object| {
+        let is_failing = last.failing.contains(&object.id.name) && !earlier.failing.contains(&object.id.name);
+        let was_current = before.objects.iter().any(|old| old.id == object.id && !old.has_outdated_status());
+        is_failing || (needs_response && was_current && object.has_outdated_status())
+    };
+    let resources = after.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
+    let stopped = resources.filter(|object| has_stopped(object)).map(|object| &object.id);
+    stopped.filter(|id| !reporting.contains(id) && !has_unready_pods(after)).collect()
 }
 
 /// Returns the names of the resources whose reconciliation keeps failing after a step, and gets no further in a later one.

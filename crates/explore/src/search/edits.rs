@@ -6,11 +6,12 @@ use crate::edit::{Edit, to_json};
 use crate::generate::{self, Candidate};
 use crate::recording::Recording;
 use crate::reference;
+use crate::report::last_error;
 use crate::rig::Rejection;
 use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Id, Object, Symptom};
 use crate::verdict::edit_shortfall;
-use crate::{Coverage, Error, Limit, inputs};
+use crate::{Coverage, Error, Limit, inputs, shortcoming};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -237,6 +238,7 @@ impl History<'_> {
         } else {
             self.search.note_missing_references(&run);
         }
+        self.doubt_switch(case, &actions[..actions.len() - 1], &run);
         let steps = (actions.len() - 1..).take(right_steps);
         let writes = run.activities.get(actions.len() - 1).into_iter().flat_map(|activity| &activity.writes);
         let others = writes.filter(|write| !actions[case.sample].declares(&write.id));
@@ -247,6 +249,23 @@ impl History<'_> {
             written: written.into_iter().map(|(resource, _)| resource.clone()).collect(),
             added: if right_steps > 0 { added_objects(&run, actions.len() - 1) } else { Vec::new() },
         })
+    }
+
+    /// Records a doubt if the last of some steps sets a switch that silently stops the operator. A new cluster fails in
+    /// the same way, so no comparison shows that, and the value is one that the CRD offers.
+    fn doubt_switch(&self, case: &Case, actions: &[Action], run: &Recording) {
+        let (Some(course), Some(action)) = (run.until(actions.len()), actions.last()) else { return };
+        if !case.candidate.is_switch || case.is_guess() {
+            return;
+        }
+        for id in shortcoming::silently_stopped(course, case.candidate.edit.as_ref().is_some_and(Edit::enables)) {
+            let error = last_error(run, &id.name).map(|error| format!(" ({error})")).unwrap_or_default();
+            let message = format!(
+                "the operator no longer reconciles {id} after `{action}`{error}, and reports no problem in its status; \
+                support that value, reject it in the CRD, or report it in a condition"
+            );
+            self.search.doubt(Some(Limit::NeverReady), message);
+        }
     }
 
     /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner.

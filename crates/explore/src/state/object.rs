@@ -42,6 +42,12 @@ impl Object {
         self.fields.contains_key(Self::DELETION)
     }
 
+    /// Returns whether its status names an earlier generation.
+    pub fn has_outdated_status(&self) -> bool {
+        self.fields.contains_key(Self::OUTDATED_CONDITION)
+            || self.fields.get(".status.observedGeneration").is_some_and(|generation| generation != "current")
+    }
+
     /// Returns whether it holds data that creating it again does not restore.
     pub fn has_content(&self) -> bool {
         match self.id.builtin_kind() {
