@@ -87,7 +87,7 @@ pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) 
     same.map(|(_, count)| count).sum::<usize>() >= count
 }
 
-/// Returns whether an object is named or labelled after a custom resource that the steps remove, and has no reason to
+/// Returns whether an object belongs to a custom resource that the steps remove, and has no reason to
 /// outlive it. It would have one if it held data, recorded the removal, or were in a Namespace that is retained.
 pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
     let words = |name: &str| format!("-{}-", name.replace(['.', ':'], "-"));
@@ -95,10 +95,28 @@ pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) 
         let mut labels = old.fields.iter().filter(|(path, _)| is_within(path, ".metadata.labels"));
         words(&old.id.name).contains(&words(name)) || labels.any(|(_, value)| value == name)
     };
+    // The operator can release an object by removing such a reference, so only the remaining ones count.
+    let refers_to = |kept: &Object, resource: &Id| {
+        let mut strings = kept.fields.iter().filter_map(|(path, value)| Some((path, value.as_str()?)));
+        strings.any(|(path, value)| match path.as_str() {
+            ".metadata.ownerReferences" => {
+                value.split(", ").any(|it| it == format!("{}/{}", resource.kind, resource.name))
+            }
+            _ if is_within(path, ".metadata.annotations") => value.rsplit('/').next() == Some(&resource.name),
+            _ => {
+                is_within(path, ".subjects") && path.ends_with(".name") && words(value).contains(&words(&resource.name))
+            }
+        })
+    };
     let is_child = |step: usize| {
         let resources = || actions[step - 1].manifests.iter().filter(|it| it.id.builtin_kind().is_empty());
         let mut versions = states[step - 1].objects.iter().filter(|old| object.stands_for(&old.id));
-        versions.any(|old| !old.has_content() && resources().any(|resource| has_name(old, &resource.id.name)))
+        versions.any(|old| {
+            let kept = states.get(step).and_then(|state| state.objects.iter().find(|it| it.id == old.id));
+            let belongs_to =
+                |resource: &Id| has_name(old, &resource.name) || kept.is_some_and(|it| refers_to(it, resource));
+            !old.has_content() && resources().any(|resource| belongs_to(&resource.id))
+        })
     };
     let is_own_namespace = |id: &Id| {
         id.builtin_kind() == "Namespace" && id.name == object.namespace && !actions.iter().any(|it| it.declares(id))
@@ -276,7 +294,7 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
 
 /// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job
 /// that has not run for the new manifests, a claim that has not grown, Pods of an earlier template, a phase that has not
-/// returned to readiness, or a status that has never changed.
+/// returned to readiness, a status that has never changed, or a cluster-scoped object that may have been a resource's own.
 pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
     // A Job that no new cluster runs, such as an upgrade, may stand in for one that only a new cluster does.
@@ -291,6 +309,10 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
         ("Job", Symptom::Count { actual, expected, .. }) => actual < expected && !runs_job,
         ("Job", Symptom::Field { field, .. } | Symptom::Mismatch { field, .. }) => {
             is_within(field, "spec") && !runs_job
+        }
+        // A shared object would have a fixed name, and no garbage collector deletes it for a namespaced owner.
+        (kind, Symptom::Count { actual, expected, .. }) if object.namespace.is_empty() => {
+            actual > expected && !RETAINED.contains(&kind) && has_hash(&object.name)
         }
         ("", Symptom::Field { field, expected: Some(expected), .. }) if is_within(field, "status") => {
             let path = format!(".{field}");
@@ -308,6 +330,12 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
         }
         _ => false,
     }
+}
+
+/// Returns whether a name has a generated part, or a word that looks like a hash.
+fn has_hash(name: &str) -> bool {
+    let is_hash = |word: &str| word.len() >= 6 && word.contains(|c: char| c.is_ascii_digit());
+    name.contains('*') || name.split(['-', '.', ':']).any(is_hash)
 }
 
 /// Returns whether the generated edit of a step has an effect. The edit of a first version shows it in the next one.
@@ -654,6 +682,28 @@ mod tests {
             let mut actions = steps("a1 -a1");
             actions.iter_mut().for_each(|action| action.manifests[0].id.name = "a.b".to_owned());
             assert_eq!(is_leaked(&manifest.id, &actions, &states), expected, "{metadata}");
+        }
+    }
+
+    #[test]
+    fn a_binding_with_a_hashed_name_is_a_leak_or_a_doubt() {
+        for (name, metadata, subject, is_leak, is_doubtful) in [
+            ("x-5be479ca", "ownerReferences: [{kind: Db, name: a}]", "default", true, true),
+            ("x-5be479ca", "annotations: {owner: default/a}", "default", true, true),
+            ("x-5be479ca", "", "a-agent", true, true),
+            ("x-5be479ca", "ownerReferences: [{kind: Db, name: ab}]", "default", false, true),
+            ("k8s-viewer", "", "default", false, false),
+        ] {
+            let manifest = Manifest::of(&format!(
+                "{{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, \
+                subjects: [{{kind: ServiceAccount, name: {subject}}}], metadata: {{name: {name}, {metadata}}}}}"
+            ));
+            let binding = Rules::default().reduce(to_json(&manifest.object)).unwrap();
+            let left = Symptom::Count { object: binding.id.clone(), actual: 1, expected: 0 };
+            let state = Checkpoint { objects: vec![binding.into()], ..Checkpoint::default() };
+            let states = [Checkpoint::default(), state.clone(), state];
+            assert_eq!(is_leaked(&states[1].objects[0].id, &steps("a1 -a1"), &states), is_leak, "{metadata} {subject}");
+            assert_eq!(may_be_omitted(&left, &[], &states), is_doubtful, "{name}");
         }
     }
 
