@@ -186,6 +186,11 @@ pub(crate) fn is_setback(difference: &Symptom) -> bool {
     object.builtin_kind().is_empty() && (is_withdrawn || is_problem(actual) && !is_problem(expected))
 }
 
+/// Returns whether the last word of a path names a phase, as in `status.phase` or `status.clusterState`.
+pub(crate) fn names_phase(path: &str) -> bool {
+    words(path).last().is_some_and(|word| Readiness::PHASES.contains(&format!(".status.{word}").as_str()))
+}
+
 /// Returns the fields of a status, without those in which kopf records its progress.
 fn status(fields: &Fields) -> impl Iterator<Item = (&String, &Value)> {
     fields.iter().filter(|(path, _)| is_within(path, ".status") && !is_within(path, ".status.kopf"))
@@ -216,7 +221,7 @@ fn signal(path: &str, value: &Value) -> Signal {
     let is_false = *value == false || value == "False";
     let is_empty = *value == 0 || matches!(value.as_str(), Some("" | Object::VOLATILE | "Unknown"));
     let is_halted = matches!(Readiness::of(text(value)), Readiness::NotReady | Readiness::Paused);
-    let subjects = subjects(name);
+    let subjects = subjects(name, value);
     let names_problem = subjects.iter().any(|word| PROBLEMS.contains(&word.trim_end_matches('s')));
     let names_goal = subjects.iter().any(|word| GOALS.iter().any(|goal| word.starts_with(goal)));
     match name {
@@ -235,13 +240,15 @@ fn signal(path: &str, value: &Value) -> Signal {
 /// Returns the words of a path within a status that name what its value is, in lowercase.
 ///
 /// The type of a condition is a statement, in which each word counts. Any other key is a compound, whose last word
-/// decides: `lastError` and `errorMessage` are errors, but `errorPage` is a page.
-fn subjects(name: &str) -> Vec<String> {
+/// decides: `lastError` and `errorMessage` are errors, but `errorPage` is a page. A boolean such as `failOnError` is a
+/// setting for the case that follows "on", and has no subject.
+fn subjects(name: &str, value: &Value) -> Vec<String> {
     if let Some(condition) = name.strip_prefix(".conditions.") {
         return words(condition).collect();
     }
     let is_subject = |word: &String| !matches!(word.trim_end_matches('s'), "message" | "msg" | "reason");
-    name.split('.').filter_map(|key| words(key).filter(is_subject).last()).collect()
+    let is_setting = |key: &str| *value == true && words(key).any(|word| word == "on");
+    name.split('.').filter(|key| !is_setting(key)).filter_map(|key| words(key).filter(is_subject).last()).collect()
 }
 
 /// Returns the words of a name, in lowercase.
@@ -306,6 +313,8 @@ mod tests {
             (json!({"failoverEnabled": true, "failover": {"mode": "auto"}}), 0),
             (json!({"failurePolicy": "Retry", "failureDomains": ["a"], "errorPage": "/500"}), 0),
             (json!({"installed": true, "alreadyMigrated": false, "readyForUpgrade": false}), 0),
+            (json!({"failOnError": true, "backup": {"retry_on_failure": true}}), 0),
+            (json!({"addOnError": "no route"}), 1),
             (condition("FailoverConfigured"), 0),
             (condition("Installed"), 0),
             (condition("InvalidSpec"), 1),

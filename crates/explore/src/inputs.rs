@@ -1,7 +1,7 @@
 //! The manifests that are in effect after some steps, and the ways in which a state may depend on earlier ones.
 
 use crate::edit::to_json;
-use crate::evidence::is_setback;
+use crate::evidence::{is_setback, names_phase};
 use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Checkpoint, Id, Object, Readiness, Rules, Symptom, differing, is_within, mentions_volume};
 use crate::workloads::mounts;
@@ -316,13 +316,15 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
         }
         ("", Symptom::Field { field, expected: Some(expected), .. }) if is_within(field, "status") => {
             let path = format!(".{field}");
-            if Readiness::PHASES.contains(&path.as_str()) && Readiness::of(expected) == Readiness::Ready {
+            // A list may be a log.
+            let is_in_list = field.split('.').any(|key| key.parse::<usize>().is_ok());
+            if names_phase(field) && !is_in_list && Readiness::of(expected) == Readiness::Ready {
                 return true;
             }
             let versions = states.iter().flat_map(|state| &state.objects).filter(|it| object.stands_for(&it.id));
             let values = BTreeSet::from_iter(versions.map(|it| it.fields.get(&path).map(ToString::to_string)));
-            // A list may be a log, and the size of a volume cannot always change.
-            let may_stay = field.split('.').any(|key| key.parse::<usize>().is_ok()) || mentions_volume(field);
+            // The size of a volume cannot always change.
+            let may_stay = is_in_list || mentions_volume(field);
             values.len() == 1 && !may_stay && before.objects.iter().any(|old| object.stands_for(&old.id))
         }
         (_, Symptom::Field { field, .. }) => {
@@ -668,6 +670,23 @@ mod tests {
             let after = Checkpoint { objects: vec![second.clone()], created, ..Checkpoint::default() };
             let extra = [Symptom::Count { object: job.id.clone(), actual: 1, expected: 0 }];
             assert_eq!(may_be_omitted(&difference, &extra, &[before, after]), expected, "{difference}");
+        }
+    }
+
+    #[test]
+    fn a_phase_of_any_name_must_return_to_readiness() {
+        let object = Id::of(&serde_json::json!({"apiVersion": "a.io/v1"}));
+        for (field, expected) in
+            [("phase", true), ("clusterState", true), ("db.status", true), ("history.0.state", false), ("note", false)]
+        {
+            let difference = Symptom::Field {
+                object: object.clone(),
+                field: format!("status.{field}"),
+                actual: Some("\"Updating\"".to_owned()),
+                expected: Some("\"Ready\"".to_owned()),
+            };
+            let states = [Checkpoint::default(), Checkpoint::default()];
+            assert_eq!(may_be_omitted(&difference, &[], &states), expected, "{field}");
         }
     }
 
