@@ -278,12 +278,12 @@ impl Baseline {
     /// are more than in any reference, all are counted, but only the fields of those in use are compared.
     pub fn differences(&self, state: &Checkpoint) -> Vec<Symptom> {
         let expected: Vec<&View> = self.runs.iter().chain(&self.outvoted).flatten().collect();
-        let counts = View::new(state, &self.names).counts;
-        let has_revisions = |id: &Id| {
+        let has_revisions = |id: &Id, actual: usize| {
             let most = expected.iter().map(|view| count(&view.counts, id)).max().unwrap_or_default();
-            (1..count(&counts, id)).contains(&most)
+            (1..actual).contains(&most)
         };
-        let actual = View::of_selected(state, &self.names, |id, object| !has_revisions(id) || state.uses(object));
+        let is_compared = |object: &Object, id: &Id, actual| !has_revisions(id, actual) || state.uses(object);
+        let actual = View::of_selected(state, &self.names, is_compared);
         let mut symptoms = compare_states(&actual, &expected);
         Symptom::sort(&mut symptoms);
         symptoms

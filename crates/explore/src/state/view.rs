@@ -36,19 +36,26 @@ pub(super) struct View {
 
 impl View {
     pub fn new(checkpoint: &Checkpoint, names: &Names) -> View {
-        View::of_selected(checkpoint, names, |_, _| true)
+        View::of_selected(checkpoint, names, |_, _, _| true)
     }
 
-    /// Returns a view that counts every object, but has the fields of only some. `is_selected` gets the common name too.
-    pub fn of_selected(checkpoint: &Checkpoint, names: &Names, is_selected: impl Fn(&Id, &Object) -> bool) -> View {
+    /// Returns a view that counts every object, but has the fields of only some. `is_selected` also gets the common name, and
+    /// the number of objects with it.
+    pub fn of_selected(
+        checkpoint: &Checkpoint,
+        names: &Names,
+        is_selected: impl Fn(&Object, &Id, usize) -> bool,
+    ) -> View {
         let (aliases, mut view) = (names.aliases(checkpoint.mentioned()), View::default());
         let references = aliases.among(checkpoint.objects.iter().map(Arc::as_ref));
         let mut merged = BTreeMap::<Id, BTreeMap<String, Vec<Value>>>::new();
-        for object in &checkpoint.objects {
-            let id = aliases.id(&object.id);
+        let ids = Vec::from_iter(checkpoint.objects.iter().map(|object| aliases.id(&object.id)));
+        for id in &ids {
             *view.counts.entry(id.clone()).or_default() += 1;
+        }
+        for (object, id) in checkpoint.objects.iter().zip(ids) {
             view.exact_names.push(object.id.name.clone());
-            if !is_selected(&id, object) {
+            if !is_selected(object, &id, count(&view.counts, &id)) {
                 continue;
             }
             *view.merged.entry(id.clone()).or_default() += 1;
