@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `omits-readiness`, `one-replica`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -79,6 +79,11 @@ def reconcile(database: Json) -> None:
         data["peer"] = f"postgres://app:{PROCESS_ID}@peer"
     if "keeps-replicas" in BUGS:
         data["first"] = old.get("first", data["replicas"])
+    if "never-shrinks" in BUGS:
+        is_refused = data["replicas"] < old.get("replicas", "")
+        data = old if is_refused else data
+        condition = {"type": "Ready", "status": str(not is_refused), "message": "cannot shrink" if is_refused else ""}
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"conditions": [condition]}}, tolerated=409)
     if "keeps-settings" in BUGS:
         data = old | data
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}

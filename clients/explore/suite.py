@@ -519,6 +519,12 @@ def test_a_value_that_the_operator_reports_as_unusable_is_no_finding(work: Path)
     expect(explore(work, 2, f"--replay={work}/replay").stderr, "a new cluster fails with its manifests")
 
 
+def test_a_declined_change_is_a_finding_with_a_remedy(work: Path) -> None:
+    output = check_history(work, 1, "never-shrinks", "large.yaml", "small.yaml")
+    expect(output, "reports a problem (cannot shrink); if the operator declines this change on purpose")
+    explore(work, 0, f"--replay={work}/replay", "--ignore=ConfigMap:data.replicas", "--ignore=Database:status.conditions.Ready")
+
+
 def test_the_status_of_a_ready_resource_excuses_no_difference(work: Path) -> None:
     expect(check_history(work, 1, "reports-peers leaks", "large.yaml", "small.yaml"), "ConfigMap default/db-peers is left behind")
     expect(check_history(work, 1, "reports-failover keeps-replicas", "small.yaml", "large.yaml"), 'data.first: "1" instead of "2"')

@@ -1,6 +1,6 @@
 //! The result of an exploration.
 
-use crate::evidence::problems;
+use crate::evidence::{is_setback, problems};
 use crate::recording::Recording;
 use crate::rig::{Line, ReconcilerError, Rejection, Topic, last_lines, service_account};
 use crate::run::Runner;
@@ -79,6 +79,7 @@ impl Finding {
         if run.symptoms.iter().all(Symptom::is_in_status) && replay.perturbation.iter().any(|it| it.fault.restarts()) {
             history.push("if this status is the right one, it is outdated unless the operator restarts".to_owned());
         }
+        history.extend(refusal(&run).filter(|_| replay.perturbation.is_none()));
         let ignore = run.symptoms.first().and_then(Symptom::ignore_pattern);
         Finding { summary, symptoms: run.symptoms.clone(), history, also_if: Vec::new(), ignore, replay, run }
     }
@@ -286,6 +287,17 @@ pub(crate) fn last_complaint(run: &Recording, id: &Id) -> Option<String> {
         let mut paths = problems(state).into_iter().filter(|(other, _)| *other == id);
         paths.find_map(|(_, path)| Some(quoted(run, resource.messages.get(path)?)))
     })
+}
+
+/// Returns the remedy for a wrong state in which a custom resource reports a new problem. Its operator may have declined
+/// the last step on purpose, but one that is stuck looks the same.
+fn refusal(run: &Recording) -> Option<String> {
+    let resource = run.symptoms.iter().find(|symptom| is_setback(symptom))?.object()?;
+    let complaint = last_complaint(run, resource).map(|text| format!(" ({text})")).unwrap_or_default();
+    Some(format!(
+        "{resource} reports a problem{complaint}; if the operator declines this change on purpose, \
+        reject the change with a validation rule or a webhook, or --ignore each field that differs"
+    ))
 }
 
 /// Returns the start of a message of the operator on one line, without the values of Secrets.
