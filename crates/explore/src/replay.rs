@@ -5,6 +5,7 @@ use crate::edit::Edit;
 use crate::error::Cause;
 use crate::perturbation::{Fault, Perturbation};
 use crate::scenario::Action;
+use crate::state::{Id, Passwords};
 use crate::{Checks, Error, Scenario};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -76,10 +77,23 @@ impl Replay {
     pub(crate) fn edit(&self, actions: &mut [Action]) -> Result<(), Error> {
         for (step, action) in (1..).zip(actions) {
             for edited in self.edits.iter().filter(|it| it.step == step) {
-                *action = action.edited(&edited.edit)?;
+                // A name with a masked password stands for the first one that looks the same.
+                let pattern = edited.edit.name.replace("***", "*");
+                let mut ids = action.manifests.iter().map(|it| &it.id).filter(|id| id.kind == edited.edit.kind);
+                let id = ids.find(|id| Id { name: pattern.clone(), ..(*id).clone() }.stands_for(id));
+                let name = id.map_or(&edited.edit.name, |id| &id.name).clone();
+                *action = action.edited(&Edit { name, ..edited.edit.clone() })?;
             }
         }
         Ok(())
+    }
+
+    /// Removes some passwords from the names of objects.
+    pub(crate) fn mask(&mut self, passwords: &Passwords) {
+        self.perturbation = self.perturbation.as_ref().map(|it| it.masked(passwords));
+        for EditedStep { edit, .. } in &mut self.edits {
+            edit.name = passwords.mask(&edit.name);
+        }
     }
 
     /// Returns whether the same harm after a fault in `actions` probably needs the same fix.
@@ -171,6 +185,21 @@ mod tests {
         for (names, expected) in [("aA", true), ("baAa", true), ("a", false), ("aa", false), ("Aa", false)] {
             assert_eq!(replay.is_part_of(&actions(names)), expected, "{names}");
         }
+    }
+
+    #[test]
+    fn an_edit_finds_its_object_without_the_password_in_its_name() {
+        let mut replay = Replay::parse(SECOND.as_bytes()).unwrap();
+        replay.edits[0].edit.name = "db-xk93mq7zlp".to_owned();
+        replay.mask(&Passwords(["xk93mq7zlp".to_owned()].into()));
+        assert!(!replay.to_yaml().unwrap().contains("xk93mq7zlp"));
+        let manifest = |name| {
+            let yaml = format!("{{apiVersion: a.io/v1, kind: Database, metadata: {{name: {name}}}, spec: {{}}}}");
+            crate::scenario::Manifest::of(&yaml)
+        };
+        let mut actions = vec![Action::new("a".parse().unwrap(), ["db", "db-xk93mq7zlp"].map(manifest).into()); 2];
+        replay.edit(&mut actions).unwrap();
+        assert_eq!(actions[1].edits[0].name, "db-xk93mq7zlp");
     }
 
     #[test]

@@ -98,7 +98,7 @@ impl Finding {
         let sentences = [&mut self.summary].into_iter().chain(&mut self.history).chain(&mut self.also_if);
         let texts = sentences.chain(&mut self.ignore).chain(self.symptoms.iter_mut().flat_map(Symptom::texts_mut));
         texts.for_each(|text| *text = passwords.mask(text));
-        self.replay.perturbation = self.replay.perturbation.as_ref().map(|it| it.masked(passwords));
+        self.replay.mask(passwords);
         for entry in fs::read_dir(self.trace())? {
             let path = entry?.path();
             if path.to_string_lossy().ends_with(".trace.jsonl") {
