@@ -1,6 +1,6 @@
 //! Decides which roots are deployed and to which cluster, and assembles the result.
 
-use super::deployments::{Deployments, Node};
+use super::deployments::{Deployments, Hidden, Node};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
@@ -66,8 +66,9 @@ pub(super) fn assemble(
     deployments: Deployments,
     mut all: Build,
 ) -> Built {
+    let hidden = deployments.hidden();
     let Deployments { nodes, declared, applied, mut installation, .. } = deployments;
-    let placements = Trees::new(context, roots, &nodes).placements(files);
+    let placements = Trees::new(context, roots, &nodes).placements(files, &hidden);
     let is_live = |node: &Node| placements.contains_key(&node.root) && !node.is_superseded;
     let live = || nodes.iter().filter(|node| is_live(node));
     let paths: Vec<_> = live().flat_map(|node| &node.build.source_paths).cloned().collect();
@@ -221,10 +222,15 @@ impl<'a> Trees<'a> {
     }
 
     /// Returns the site and the doubt of each root, by its node. The first rule that applies decides.
-    fn placements(&self, files: &[Written]) -> HashMap<usize, (Site, Option<Doubt>)> {
+    fn placements(&self, files: &[Written], hidden: &[Hidden]) -> HashMap<usize, (Site, Option<Doubt>)> {
         let entry_points = self.entry_points();
         let clusters = self.cluster_names(&entry_points);
         let managed = self.managed_directories();
+        let hidden = Vec::from_iter(hidden.iter().filter(|it| clusters.contains_key(&it.root)));
+        let is_passed_over = |root: &Root| {
+            hidden.iter().any(|it| root.file.starts_with(&it.directory))
+                && hidden.iter().all(|it| !it.applied.contains(&root.file))
+        };
         let cluster = |root: &Root| Site::cluster(clusters[&root.node].clone());
         // Flux's bootstrap applies the whole directory of the Kustomizations that use its source.
         let uses_bootstrap = |root: &&&Root| {
@@ -243,7 +249,7 @@ impl<'a> Trees<'a> {
                 _ if root.is_named => (own.site.clone(), None),
                 _ if root.tool.is_some() || is_file && self.is_left_out(root) => unreached,
                 Some(entry_point) if is_file => (cluster(entry_point), None),
-                _ if managed.iter().any(|path| root.file.starts_with(path)) => unreached,
+                _ if managed.iter().any(|path| root.file.starts_with(path)) || is_passed_over(root) => unreached,
                 _ => (own.site.clone(), None),
             }
         };

@@ -9,7 +9,7 @@ use super::{Build, Context, paths};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;
-use crate::inventory::{Deployer, Method, Tool};
+use crate::inventory::{Deployer, Method, Opaque, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
 use std::borrow::Cow;
@@ -39,6 +39,16 @@ pub(super) struct Node {
     pub build: Build,
     /// A Flux Kustomization, and the variables that it does not set.
     pub unset: Option<(Kustomization, Vec<Unset>)>,
+}
+
+/// The deployers that a build would have yielded.
+pub(super) struct Hidden {
+    /// The position of the root that leads to the build.
+    pub root: usize,
+    /// The files that they apply.
+    pub applied: HashSet<PathBuf>,
+    /// The smallest directory with those files and the root.
+    pub directory: PathBuf,
 }
 
 /// The nodes, parents first, and the work that remains.
@@ -88,6 +98,24 @@ impl<'a> Deployments<'a> {
             stored.to_mut().value.remove_nulls();
         }
         Declared::of(self.context, self.files, references, &stored, tool)
+    }
+
+    /// Returns what the deployers in the inputs of each incomplete build that has failed are written to apply.
+    pub fn hidden(&self) -> Vec<Hidden> {
+        let has_failed = |node: &&Node| {
+            node.build.manifests.is_empty() && node.build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Build)
+        };
+        let of_node = |node: &Node| {
+            let read =
+                self.files.iter().filter(|file| !file.file.is_fragment && node.build.covered.contains(&file.path));
+            let deployers = read.flat_map(Written::manifests).filter_map(|it| Some((it, tool_of(it)?)));
+            let of_clusters = deployers.filter(|(_, tool)| tool.of_cluster().is_some());
+            let applied: HashSet<_> = of_clusters.flat_map(|(it, tool)| self.read(it, tool).inputs()).collect();
+            let mut above = self.nodes[node.root].file.ancestors().skip(1).filter(|_| !applied.is_empty());
+            let directory = above.find(|directory| applied.iter().all(|file| file.starts_with(directory)))?;
+            Some(Hidden { root: node.root, directory: directory.to_owned(), applied })
+        };
+        self.nodes.iter().filter(has_failed).filter_map(of_node).collect()
     }
 
     /// Returns the files that the builds have read.

@@ -1,5 +1,6 @@
 //! Builds a planned kustomization with the user's `kustomize` or `kubectl`.
 
+use super::absent::{self, Name};
 use super::fields::{list, text};
 use super::paths;
 use super::plan::{Plan, kustomization_file};
@@ -13,7 +14,7 @@ use crate::input::{Manifest, file};
 use crate::inventory::Opaque;
 use crate::secrets;
 use object::{Value, map, yaml};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -47,7 +48,18 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
             None => is_partial = true,
         }
     }
-    let output = run(context, program, directory, plan, &rendered);
+    let mut output = run(context, program, directory, plan, &plan.kustomizations, &rendered);
+    if matches!(output, Err(RunError::Failed(_)))
+        && is_partial
+        && context.follows_all()
+        && let Some(reduced) = absent::without_edits(plan, &rendered.names)
+        && let Ok(built) = run(context, program, directory, plan, &reduced.kustomizations, &rendered)
+    {
+        let names = Vec::from_iter(reduced.absent).join(", ");
+        let message = format!("not checked: the edits of {names}, which only the entries that were left out can have");
+        build.findings.push(place.finding(Severity::Warning, message));
+        output = Ok(built);
+    }
     let output = output.map(|output| file::output("the output", &output));
     let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(program)));
     match output {
@@ -126,7 +138,7 @@ pub(super) fn transform(
         |it: &Manifest| super::duplicates::identity(it).is_some_and(|identity| seen.insert(identity.join("/")));
     let (unique, others): (Vec<_>, Vec<_>) = manifests.into_iter().partition(is_unique);
     rendered.add(directory, unique);
-    let output = run(context, program, directory, &plan, &rendered)?;
+    let output = run(context, program, directory, &plan, &plan.kustomizations, &rendered)?;
     let output = file::output("the output", &output).map_err(|finding| RunError::Failed(finding.message))?;
     Ok(output.into_iter().map(|manifest| rendered.restore(manifest)).chain(others).collect())
 }
@@ -135,6 +147,7 @@ pub(super) fn transform(
 #[derive(Default)]
 struct Rendered {
     manifests: Vec<Manifest>,
+    names: Vec<Name>,
     /// Their YAML, by the directory of the kustomization.
     files: HashMap<PathBuf, String>,
 }
@@ -144,6 +157,7 @@ impl Rendered {
         let text = self.files.entry(directory.to_owned()).or_default();
         for mut manifest in manifests {
             let mut value = std::mem::take(&mut manifest.value);
+            self.names.push(absent::name_of(&value));
             value.set_at(&["metadata", "annotations", INDEX], self.manifests.len().to_string().into());
             *text += &format!("---\n{}", yaml::to_string_unfolded(&value));
             self.manifests.push(manifest);
@@ -168,16 +182,18 @@ fn take_annotation(object: &mut Value, key: &str) -> Option<Value> {
     Some(annotation)
 }
 
+/// Builds the files of a plan with the given kustomizations.
 fn run(
     context: &Context<'_>,
     program: &Path,
     directory: &Path,
     plan: &Plan,
+    kustomizations: &BTreeMap<PathBuf, Value>,
     rendered: &Rendered,
 ) -> Result<Vec<u8>, RunError> {
     let temporary = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
     let root = temporary.path().canonicalize()?;
-    stage(&root, plan, rendered)?;
+    stage(&root, plan, kustomizations, rendered)?;
     let mut command = Command::new(program);
     command.arg(if files::name(program) == "kubectl" { "kustomize" } else { "build" });
     // The files are links, and Flux allows files outside the directory too.
@@ -189,14 +205,22 @@ fn run(
     output.map_err(|error| {
         let input = rendered.files.values().fold(plan.text(), |input, objects| input + "\n" + objects);
         let path = directory.to_string_lossy();
-        error.edit(|message| secrets::mask_input(&message.replace(&*root.to_string_lossy(), ""), &input, &path))
+        let stable = |message: &str| without_addresses(&message.replace(&*root.to_string_lossy(), ""));
+        error.edit(|message| secrets::mask_input(&stable(message), &input, &path))
     })
 }
 
+/// Removes the memory addresses with which kustomize prints a generator. A review compares the messages of two runs.
+fn without_addresses(message: &str) -> String {
+    let mut parts = message.split(" &{0x");
+    let start = parts.next().unwrap_or_default().to_owned();
+    parts.fold(start, |text, part| text + part.split_once('}').map_or(part, |(_, rest)| rest))
+}
+
 /// Recreates the planned part of the file system below `root`.
-fn stage(root: &Path, plan: &Plan, rendered: &Rendered) -> io::Result<()> {
+fn stage(root: &Path, plan: &Plan, kustomizations: &BTreeMap<PathBuf, Value>, rendered: &Rendered) -> io::Result<()> {
     // Links come last, so that nothing is written through one.
-    for (directory, kustomization) in &plan.kustomizations {
+    for (directory, kustomization) in kustomizations {
         std::fs::create_dir_all(mirror(root, directory))?;
         let mut kustomization = kustomization.clone();
         if let Some(text) = rendered.files.get(directory) {

@@ -1,5 +1,6 @@
 //! Reads a repository as it would be applied: kustomizations built, charts rendered and variables substituted.
 
+mod absent;
 mod argo;
 mod build;
 mod build_options;

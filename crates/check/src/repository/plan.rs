@@ -34,6 +34,8 @@ pub(super) struct Plan {
     pub kustomizations: BTreeMap<PathBuf, Value>,
     /// The other files, as the kustomizations name them.
     pub files: BTreeSet<PathBuf>,
+    /// Those of them that are listed as resources.
+    pub resources: BTreeSet<PathBuf>,
     /// The kustomization files of the bases and components, as they are named.
     pub bases: BTreeSet<PathBuf>,
     /// The canonical paths of all files, kustomizations included.
@@ -144,7 +146,7 @@ impl Plan {
 }
 
 /// Returns the documents of a YAML file, or none if it cannot be read.
-fn documents(file: &Path) -> Vec<Value> {
+pub(super) fn documents(file: &Path) -> Vec<Value> {
     let content = if file.is_file() { std::fs::read(file).unwrap_or_default() } else { Vec::new() };
     yaml::parse_all(&content).unwrap_or_default().into_iter().map(|(document, _)| document).collect()
 }
@@ -294,7 +296,7 @@ impl<'a> Planner<'a> {
                     &format!("{text} does not exist, and is probably the output of Helm"),
                 );
             }
-            _ if self.link(directory, text, place) => {}
+            _ if self.link(directory, text, place) => drop(self.plan.resources.insert(path.clone())),
             _ => return false,
         }
         // With a leading dot, kustomize cannot mistake it for a repository.
@@ -444,7 +446,7 @@ fn embedded(text: &str, place: &Place) -> Vec<Fragment> {
     documents.map(|document| Fragment { value: document.value, place: place.embedded(text) }).collect()
 }
 
-fn is_inline(text: &str) -> bool {
+pub(super) fn is_inline(text: &str) -> bool {
     text.trim_end().contains('\n') || text.starts_with('{')
 }
 

@@ -27,6 +27,8 @@ pub(super) struct GitSource {
     pub is_own: bool,
     /// Whether it is the default branch of a remote.
     pub is_remote: bool,
+    /// Whether it is another branch than the default one, in a repository that is none of the checkout's remotes.
+    pub is_branch_of_fork: bool,
     /// Why its files probably differ from those of the checkout.
     pub mismatch: Option<&'static str>,
     /// The other settings that can add files to it or remove some.
@@ -67,6 +69,7 @@ impl GitSource {
             false => (is_commit || is_tag).then_some("the source is pinned to a tag or a commit"),
         };
         GitSource {
+            is_branch_of_fork: !is_default && is_known && !remotes.is_empty() && !remotes.contains(&name),
             url: name.clone(),
             name,
             revision: if is_default { "" } else { revision }.to_owned(),
@@ -126,6 +129,7 @@ pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) -> BT
             || found == absent && source.revision.is_empty();
         let severity = match finding.severity {
             _ if is_external || source.mismatch.is_some() && !source.is_own => Severity::Note,
+            limit if is_proven && source.is_branch_of_fork => limit.at_most(Severity::Warning),
             limit if is_proven || limit == Severity::Note => limit,
             _ if source.is_own || similar.is_some() && source.revision.is_empty() => Severity::Warning,
             _ => Severity::Note,

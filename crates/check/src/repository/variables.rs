@@ -103,6 +103,8 @@ pub(super) fn substitute_cautiously(manifest: &mut Manifest, variables: &Variabl
                 unknowns.is_unexpected = true;
                 unknowns.placeholder(text).into()
             }
+            // Flux parses the result, which removes the quotes of a default such as `${NAME:-"text"}`.
+            Ok(value @ Value::String(_)) if text.starts_with("${") && expanded.starts_with(['"', '\'']) => value,
             _ => expanded.into(),
         })
     });

@@ -23,6 +23,7 @@ mod operations;
 mod operator;
 mod outside;
 mod ownership;
+mod partial;
 mod prerequisites;
 mod references;
 mod refusals;

@@ -1,0 +1,95 @@
+//! Builds and sources of which the checkout has only a part.
+
+use super::*;
+
+const BASE: &str = "resources: [https://git.example/base, a.yaml]";
+const MERGED: &str = "configMapGenerator: [{name: remote, behavior: merge, literals: [a=b]}]";
+const REPLACED: &str = "replacements: [{source: {kind: Secret, name: remote}, targets: [{select: {name: a}}]}]";
+const PATCH: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: remote}, spec: {replicas: 2}}";
+
+/// Returns the report of a check that is no review, with the default semantics.
+fn check(files: &Files) -> String {
+    let root = repository(files);
+    let inventory = read_repository(&Sources { reviews: false, ..sources(root.path()) });
+    run(&inventory, None, &Settings::default()).unwrap().json(&inventory.coverage)
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_edits_of_absent_objects_do_not_hide_the_others() {
+    let inline = format!("patches: [{{patch: '{PATCH}'}}]");
+    let edits =
+        ["patches: [{path: p.yaml}]", "patchesStrategicMerge: [p.yaml]", "replicas: [{name: remote, count: 2}]"];
+    for edit in edits.into_iter().chain([MERGED, &inline]) {
+        let kustomization = format!("{BASE}\n{edit}");
+        let files = [("kustomization.yaml", &*kustomization), ("a.yaml", DEPLOYMENT), ("p.yaml", PATCH)];
+        let report = review(&files, &[("a.yaml", &DEPLOYMENT.replace("app: web", "app: shop"))]);
+        assert_eq!(severities(&report, "immutable"), ["error"], "{report}");
+        expect(&report, "the edits of remote,", true);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_partial_build_applies_the_patches_of_its_own_objects() {
+    let kustomization = format!("{BASE}\n{MERGED}\npatches: [{{path: p.yaml}}]");
+    let own = PATCH.replace("remote", "web");
+    let files = [("kustomization.yaml", &*kustomization), ("a.yaml", DEPLOYMENT), ("p.yaml", &own)];
+    let report = review(&files, &[("p.yaml", &own.replace('2', "-2"))]);
+    assert_eq!(severities(&report, "spec.replicas: Invalid value"), ["error"], "{report}");
+    let report = review(&files, &[("p.yaml", &own.replace("web", "wbe"))]);
+    assert_eq!(severities(&report, "the edits of remote, wbe,"), ["warning"], "{report}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_failure_of_a_generator_is_recognized_in_the_next_revision() {
+    let kustomization = format!("resources: [a.yaml]\n{MERGED}");
+    let root = repository(&[("kustomization.yaml", &kustomization), ("a.yaml", CLAIM)]);
+    let report = compare(root.path(), root.path());
+    assert_eq!(severities(&report, "merging from generator"), ["note"], "{report}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_deployers_of_a_failed_build_still_show_what_is_deployed() {
+    let kustomization = format!("{BASE}\n{REPLACED}");
+    let application = APPLICATION.replace("path: apps", "path: fleet/apps");
+    let fleet = [
+        ("fleet/argo/kustomization.yaml", &*kustomization),
+        ("fleet/argo/a.yaml", &application),
+        ("fleet/apps/a.yaml", CLAIM),
+    ];
+    for (file, expected) in
+        [("fleet/apps/p.yaml", "error"), ("fleet/patches/p.yaml", "warning"), ("other/p.yaml", "error")]
+    {
+        let report = check(&[&fleet[..], &[(file, PATCH)]].concat());
+        assert_eq!(severities(&report, "spec.selector: Required value"), [expected], "{file}: {report}");
+    }
+}
+
+#[test]
+fn the_branch_of_a_fork_may_have_other_paths() {
+    for (owner, revision, expected) in [("us", "next", "error"), ("them", "main", "error"), ("them", "next", "warning")]
+    {
+        let source = format!("repoURL: 'https://git.example/{owner}/fleet', targetRevision: {revision}");
+        let [one, two, absent] = ["one", "two", "absent"].map(|name| {
+            APPLICATION.replace("shop", name).replace("repoURL: git, path: apps", &format!("{source}, path: {name}"))
+        });
+        let report = check(&[
+            (".git/config", "[remote \"origin\"]\nurl = https://git.example/us/fleet\n"),
+            ("argo.yaml", &[one, two, absent].join("---\n")),
+            ("one/a.yaml", CLAIM),
+            ("two/a.yaml", CONFIG_MAP),
+        ]);
+        assert_eq!(severities(&report, "does not exist"), [expected], "{owner} {revision}: {report}");
+    }
+}
+
+#[test]
+fn the_quotes_around_a_default_are_not_part_of_its_value() {
+    for (default, is_rejected) in [("\"Never\"", false), ("\"Rarely\"", true)] {
+        let report = check(&[("a.yaml", &JOB.replace("Never", &format!("'${{POLICY:-{default}}}'")))]);
+        expect(&report, "restartPolicy: Unsupported value", is_rejected);
+    }
+}
