@@ -3,7 +3,7 @@
 use crate::edit::to_json;
 use crate::evidence::{is_setback, names_phase};
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, Readiness, Rules, Symptom, differing, is_within, mentions_volume};
+use crate::state::{self, Checkpoint, Id, Object, Readiness, Rules, Symptom, differing, is_within, mentions_volume};
 use crate::workloads::mounts;
 use kinds::quantity::Quantity;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,34 +87,22 @@ pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) 
     same.map(|(_, count)| count).sum::<usize>() >= count
 }
 
-/// Returns whether an object belongs to a custom resource that the steps remove, and has no reason to
-/// outlive it. It would have one if it held data, recorded the removal, or were in a Namespace that is retained.
+/// Returns whether an object belongs to a custom resource that the steps remove, and has no reason to outlive it. It
+/// would have one if it held data, recorded the removal, or were in a Namespace that is retained.
 pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
     let words = |name: &str| format!("-{}-", name.replace(['.', ':'], "-"));
     let has_name = |old: &Object, name: &str| {
         let mut labels = old.fields.iter().filter(|(path, _)| is_within(path, ".metadata.labels"));
         words(&old.id.name).contains(&words(name)) || labels.any(|(_, value)| value == name)
     };
-    // The operator can release an object by removing such a reference, so only the remaining ones count.
-    let refers_to = |kept: &Object, resource: &Id| {
-        let mut strings = kept.fields.iter().filter_map(|(path, value)| Some((path, value.as_str()?)));
-        strings.any(|(path, value)| match path.as_str() {
-            ".metadata.ownerReferences" => {
-                value.split(", ").any(|it| it == format!("{}/{}", resource.kind, resource.name))
-            }
-            _ if is_within(path, ".metadata.annotations") => value.rsplit('/').next() == Some(&resource.name),
-            _ => {
-                is_within(path, ".subjects") && path.ends_with(".name") && words(value).contains(&words(&resource.name))
-            }
-        })
-    };
     let is_child = |step: usize| {
         let resources = || actions[step - 1].manifests.iter().filter(|it| it.id.builtin_kind().is_empty());
         let mut versions = states[step - 1].objects.iter().filter(|old| object.stands_for(&old.id));
         versions.any(|old| {
-            let kept = states.get(step).and_then(|state| state.objects.iter().find(|it| it.id == old.id));
-            let belongs_to =
-                |resource: &Id| has_name(old, &resource.name) || kept.is_some_and(|it| refers_to(it, resource));
+            let belongs_to = |resource: &Id| {
+                has_name(old, &resource.name)
+                    || states.get(step).is_some_and(|after| still_refers_to(&old.id, resource, after))
+            };
             !old.has_content() && resources().any(|resource| belongs_to(&resource.id))
         })
     };
@@ -123,6 +111,23 @@ pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) 
     };
     let mut created = states.iter().skip(1).flat_map(|state| &state.created);
     removals(actions).into_iter().any(is_child) && !created.any(|new| is_own_namespace(&new.id))
+}
+
+/// Returns whether an object refers to a resource `after` the step that deletes it: as its owner, in an annotation, or
+/// by granting access to a ServiceAccount that was deleted with it.
+fn still_refers_to(object: &Id, resource: &Id, after: &Checkpoint) -> bool {
+    let Some(kept) = after.objects.iter().find(|it| it.id == *object) else { return false };
+    let owner = format!("{}/{}", resource.kind, resource.name);
+    let is_deleted_subject = |subject: &str| {
+        let field = |key: &str| kept.fields.get(&format!("{subject}.{key}")).map_or("", state::text);
+        let mut deleted = after.deleted.iter().map(|it| &it.id);
+        deleted.any(|id| id.kind == field("kind") && id.namespace == field("namespace") && id.name == field("name"))
+    };
+    kept.fields.iter().any(|(path, value)| match path.as_str() {
+        ".metadata.ownerReferences" => state::text(value).split(", ").any(|entry| entry == owner),
+        _ if is_within(path, ".metadata.annotations") => state::text(value).rsplit('/').next() == Some(&resource.name),
+        _ => is_within(path, ".subjects") && path.strip_suffix(".name").is_some_and(is_deleted_subject),
+    })
 }
 
 /// Returns whether some steps replace or delete an object.
@@ -294,7 +299,7 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
 
 /// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job
 /// that has not run for the new manifests, a claim that has not grown, Pods of an earlier template, a phase that has not
-/// returned to readiness, a status that has never changed, or a cluster-scoped object that may have been a resource's own.
+/// returned to readiness, a status that has never changed, or a remaining cluster-scoped object with a hashed name.
 pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
     // A Job that no new cluster runs, such as an upgrade, may stand in for one that only a new cluster does.
@@ -709,17 +714,21 @@ mod tests {
         for (name, metadata, subject, is_leak, is_doubtful) in [
             ("x-5be479ca", "ownerReferences: [{kind: Db, name: a}]", "default", true, true),
             ("x-5be479ca", "annotations: {owner: default/a}", "default", true, true),
-            ("x-5be479ca", "", "a-agent", true, true),
+            ("x-5be479ca", "", "agent", true, true),
+            ("viewer", "", "a-operator", false, false),
             ("x-5be479ca", "ownerReferences: [{kind: Db, name: ab}]", "default", false, true),
             ("k8s-viewer", "", "default", false, false),
         ] {
             let manifest = Manifest::of(&format!(
                 "{{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, \
-                subjects: [{{kind: ServiceAccount, name: {subject}}}], metadata: {{name: {name}, {metadata}}}}}"
+                subjects: [{{kind: ServiceAccount, namespace: shop, name: {subject}}}], metadata: {{name: {name}, {metadata}}}}}"
             ));
             let binding = Rules::default().reduce(to_json(&manifest.object)).unwrap();
             let left = Symptom::Count { object: binding.id.clone(), actual: 1, expected: 0 };
-            let state = Checkpoint { objects: vec![binding.into()], ..Checkpoint::default() };
+            let account =
+                Manifest::of("{apiVersion: v1, kind: ServiceAccount, metadata: {namespace: shop, name: agent}}");
+            let deleted = vec![Rules::default().reduce(to_json(&account.object)).unwrap().into()];
+            let state = Checkpoint { objects: vec![binding.into()], deleted, ..Checkpoint::default() };
             let states = [Checkpoint::default(), state.clone(), state];
             assert_eq!(is_leaked(&states[1].objects[0].id, &steps("a1 -a1"), &states), is_leak, "{metadata} {subject}");
             assert_eq!(may_be_omitted(&left, &[], &states), is_doubtful, "{name}");
