@@ -70,6 +70,8 @@ pub(crate) enum Cause {
     Recreated,
     /// The server rejects the update, but not for a fault that the object has by itself.
     RejectedUpdate,
+    /// The patch of a client-side update cannot be computed or applied.
+    FailedMerge,
     /// The server rejects the update, unless an unknown value equals the one that it replaces.
     UnknownUpdate,
 }

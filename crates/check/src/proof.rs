@@ -20,6 +20,7 @@ pub(crate) enum Doubt {
     UnknownValues,
     KubernetesVersion,
     ArgoVersion,
+    HelmMethod,
     FeatureGate,
     NodePortRange,
     CatalogVersion,
@@ -46,6 +47,7 @@ impl Doubt {
             Doubt::UnknownValues => "the cause may be a value that is not in the repository",
             Doubt::KubernetesVersion => "the cluster's version is unknown, so pass --kubernetes-version",
             Doubt::ArgoVersion => "Argo CD 3.4.4 and earlier recreate a binding instead, and the version is unknown",
+            Doubt::HelmMethod => "the release may use server-side apply",
             Doubt::FeatureGate => "the cluster may enable HPAScaleToZero, so pass --feature-gates",
             Doubt::NodePortRange => "the cluster's range is unknown, so pass --service-node-port-range",
             Doubt::CatalogVersion => {
@@ -276,10 +278,12 @@ impl Facts<'_> {
         let may_be_reconciled = deployer.tool == Tool::Argo
             && is_rbac(&manifest.value)
             && deployer.request(manifest).method == Method::ServerSide;
+        let may_apply = self.entry.is_applied_by_helm() && deployer.has_open_method();
         let doubts = [
             (self.may_lack_value(error), Doubt::UnknownValues),
             (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
             (error.cause == Cause::RejectedUpdate && may_be_reconciled, Doubt::ArgoVersion),
+            (error.cause == Cause::FailedMerge && may_apply, Doubt::HelmMethod),
             (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),
             (may_refute && is_out_of_range, Doubt::NodePortRange),
             (may_have_other_schema, Doubt::CatalogVersion),

@@ -295,7 +295,7 @@ fn bearer_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
 }
 
 /// Returns the positions of the user information in the URLs of a text. A user name can be a token, except for SSH.
-fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
+pub(crate) fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices("://").filter_map(|(at, separator)| {
         let start = at + separator.len();
         let url = text[start..].split([' ', '"', '\n']).next()?;

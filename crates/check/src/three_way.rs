@@ -3,16 +3,27 @@
 use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::sandbox::{Mode, Sandbox, Verdict};
+use crate::upgrade;
 use apiserver::catalogue::Resource;
 use application::internal::merge_as_kubectl;
 use object::Value;
 
-/// Updates a stored object from `old` to `new`. Returns `None` if this merge does not apply to its kind or its shape.
+/// Updates a stored object from `old` to `new`. Returns `None` if this merge does not apply to its kind.
 pub(crate) fn update(sandbox: &Sandbox, resource: &Resource, old: &Value, new: &Value, mode: Mode) -> Option<Verdict> {
     let (_, version) = kinds::find(&resource.group, &resource.version, &resource.plural)?;
     let live = sandbox.get(resource, new)?;
-    let merged =
-        merge_as_kubectl([old.as_object()?, new.as_object()?, live.as_object()?], version.definition()?).ok()?;
+    let versions = [old.as_object()?, new.as_object()?, live.as_object()?];
+    let merged = match merge_as_kubectl(versions, version.definition()?) {
+        Ok(merged) => merged,
+        Err(error) => {
+            // The server describes an object of a wrong shape better.
+            let mut verdict = sandbox.patch(resource, &upgrade::patch(old, new), Mode::DryRun);
+            if verdict.error().is_none() {
+                verdict.diagnostics.push(failure(&error.message));
+            }
+            return Some(verdict);
+        }
+    };
     let mut patch = Value::Object(patch::merge::diff(live.as_object()?, &merged));
     patch.set_at(&["metadata", "name"], new.name().into());
     patch.set_at(&["metadata", "namespace"], sandbox.namespace(resource, new).into());
@@ -27,6 +38,19 @@ pub(crate) fn update(sandbox: &Sandbox, resource: &Resource, old: &Value, new: &
         verdict.diagnostics.push(Diagnostic::new(Severity::Warning, &field, message).caused_by(Cause::Update));
     }
     Some(verdict)
+}
+
+/// Returns the error of a failed merge. Its message quotes whole lists, which can have passwords.
+fn failure(message: &str) -> Diagnostic {
+    let cause = match message.split_once("does not contain declared merge key: ") {
+        Some((_, key)) => format!("an item of a list has no {key}, in the files or in the cluster"),
+        None if message.contains("$setElementOrder") => {
+            "two items of a list have the same key, such as the name of a variable or the number of a port".to_owned()
+        }
+        None => "an item of a list has a wrong type, or has had one".to_owned(),
+    };
+    Diagnostic::new(Severity::Error, "", format!("the strategic merge of the update fails: {cause}"))
+        .caused_by(Cause::FailedMerge)
 }
 
 /// Returns the first item of a list in `wanted` that no item of the same list in `actual` contains.

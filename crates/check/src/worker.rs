@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 15] = [
+const CAUSES: [Cause; 16] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -32,6 +32,7 @@ const CAUSES: [Cause; 15] = [
     Cause::RejectedUpdate,
     Cause::UnknownUpdate,
     Cause::UnlistedField,
+    Cause::FailedMerge,
 ];
 const METHODS: [Method; 4] = [Method::Create, Method::ClientSide, Method::ServerSide, Method::Replace];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];

@@ -6,8 +6,8 @@ use crate::repository::fields::given;
 /// A standing hazard with its cause. A later variant is worse.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Hazard {
-    /// The server rejects the replacement of a bound claim.
-    Rejection,
+    /// The server rejects a replacement, which lacks the fields that the cluster has set.
+    Rejection(&'static str),
     /// A rollout that fails deletes the object.
     DeletionOnFailure(&'static str),
     /// Each sync replaces the values that its chart generates.
@@ -19,7 +19,7 @@ pub(crate) enum Hazard {
 impl Hazard {
     fn rank(self) -> u8 {
         match self {
-            Hazard::Rejection => 0,
+            Hazard::Rejection(_) => 0,
             Hazard::DeletionOnFailure(_) => 1,
             Hazard::Regeneration => 2,
             Hazard::Deletion(_) => 3,
@@ -72,11 +72,12 @@ impl Entry<'_> {
         }
         let is_replaced = deployer.update_method(manifest) == Method::Replace
             || deployer.may_replace_in_upgrades() && deployer.applies_by_default.is_none();
-        let is_rejected = manifest.kind() == "PersistentVolumeClaim"
-            && given(object, &["spec", "volumeName"]).is_none()
-            && is_replaced
-            && !deployer.skips_unchanged()
-            && !is_hook;
-        is_rejected.then_some(Hazard::Rejection)
+        let lacks = |key| object.at(&["spec", key]).is_none();
+        let cause = match manifest.kind() {
+            "PersistentVolumeClaim" if given(object, &["spec", "volumeName"]).is_none() => "once it is bound",
+            "Job" if lacks("selector") && lacks("ttlSecondsAfterFinished") => "because it lacks the generated selector",
+            _ => return None,
+        };
+        (is_replaced && !deployer.skips_unchanged() && !is_hook).then_some(Hazard::Rejection(cause))
     }
 }

@@ -172,16 +172,31 @@ fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet
         .then(|| format!("nothing is known to create the namespace {name}, so the object is rejected unless it exists"))
 }
 
-/// Reports a new size for a claim that names its volume, if the files lack the class that would decide on it.
+/// Reports a new size for a claim of a static volume, if the files lack the class that would decide on it.
 fn static_resize(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
-    let claim = &after.manifest.value;
-    let volume = given(claim, &["spec", "volumeName"]).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
+    let claim = Some(&after.manifest.value).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
     let class = given(claim, &["spec", "storageClassName"]);
+    let may_bind = |other: &&Entry| {
+        let volume = &other.manifest.value;
+        let is_offered = match given(volume, &["spec", "claimRef", "name"]) {
+            Some(name) => name == claim.name(),
+            None => {
+                given(volume, &["spec", "storageClassName"]).unwrap_or_default() == class.unwrap_or_default()
+                    && claim.at(&["spec", "storageClassName"]).is_some()
+            }
+        };
+        other.manifest.kind() == "PersistentVolume"
+            && is_offered
+            && other.deployer.site.may_overlap(&after.deployer.site)
+    };
     let is_class = |other: &Entry| other.manifest.kind() == "StorageClass" && Some(other.manifest.name()) == class;
     let size = ["spec", "resources", "requests", "storage"];
-    (before.manifest.value.at(&size) != claim.at(&size) && !review.new.entries.iter().any(is_class)).then(|| {
-        format!("it is bound to the static volume {volume}, so resizing fails unless a StorageClass allows expansion")
-    })
+    if before.manifest.value.at(&size) == claim.at(&size) || review.new.entries.iter().any(is_class) {
+        return None;
+    }
+    let offered = || Some(review.new.entries.iter().find(may_bind)?.manifest.name());
+    let volume = given(claim, &["spec", "volumeName"]).or_else(offered)?;
+    Some(format!("it is bound to the static volume {volume}, so resizing fails unless a StorageClass allows expansion"))
 }
 
 /// Reports a field whose variable Flux has substituted only before the change.
@@ -223,12 +238,12 @@ fn is_ciphertext(Entry { manifest, deployer, .. }: &Entry) -> bool {
     manifest.unknowns.is_encrypted || texts.any(|text| String::from_utf8_lossy(&decode(text)).contains(CIPHERTEXT))
 }
 
-/// Reports the hazard of a new object that holds data. The comparison reports that of an existing one as a loss.
+/// Reports the hazard of a new object. The comparison reports that of an existing one as a loss.
 fn standing_hazard(added: &Entry) -> Option<String> {
     let name = &added.deployer.name;
-    loss::data_of(added)?;
     Some(match added.added_hazard(None)? {
-        Hazard::Rejection => format!("{name} replaces it in each later rollout, which fails once it is bound"),
+        Hazard::Rejection(cause) => format!("{name} replaces it in each later rollout, which fails {cause}"),
+        _ if loss::data_of(added).is_none() => return None,
         Hazard::DeletionOnFailure(cause) => format!("a later rollout of {name} can delete its data: {cause}"),
         Hazard::Regeneration => format!("each later sync of {name} replaces the values that its chart generates"),
         Hazard::Deletion(cause) => format!("a later rollout of {name} deletes its data: {cause}"),

@@ -1,5 +1,6 @@
 //! Argo CD's Applications and ApplicationSets: the directories and the charts that they deploy.
 
+mod environment;
 mod generators;
 mod plain;
 mod refusals;
@@ -318,7 +319,7 @@ impl Source<'_> {
             );
             return None;
         }
-        Some(Target::Directory(Box::new(Directory { path, owner: self.owner.clone(), source: self.value.clone() })))
+        Some(Target::Directory(Box::new(Directory { path, owner: self.owner.clone(), source: self.expanded() })))
     }
 
     /// Returns whether the source depends on a parameter that is unknown.

@@ -1,5 +1,6 @@
 //! The `helm` options of an Argo CD source.
 
+use super::environment::has_variable;
 use super::{Source, Target};
 use crate::coverage::Gap;
 use crate::repository::fields::{given, is_true, list, scalar, text};
@@ -136,12 +137,7 @@ impl Source<'_> {
 
     /// Replaces the variables of Argo CD's build environment.
     fn substitute(&self, written: &str, release: &mut Release) -> String {
-        let known = [("ARGOCD_APP_NAMESPACE", &*release.namespace), ("ARGOCD_APP_NAME", self.application.value.name())];
-        let replace = |text: String, (name, value): &(&str, &str)| {
-            text.replace(&format!("${{{name}}}"), value).replace(&format!("${name}"), value)
-        };
-        let text = known.iter().fold(written.to_owned(), replace);
-        let has_others = ["$ARGOCD_", "${ARGOCD_", "$KUBE_", "${KUBE_"].iter().any(|start| text.contains(start));
-        if has_others { release.unknowns.placeholder(&text) } else { text }
+        let text = self.expand(written, &release.namespace);
+        if has_variable(&text) { release.unknowns.placeholder(&text) } else { text }
     }
 }

@@ -3,6 +3,7 @@
 use super::operator::instance_spec;
 use super::{Kustomization, is_flux};
 use crate::finding::Severity;
+use crate::input::files::Selection;
 use crate::input::{Manifest, file, files, is_crd};
 use crate::parallel;
 use crate::repository::fields::text;
@@ -89,6 +90,15 @@ pub(in crate::repository) fn applies_releases<'a>(
         return Some(false);
     }
     manifests.filter_map(installed_version).min().map(|version| version >= HELM_APPLIES_SINCE)
+}
+
+/// Returns whether a repository has OCI sources, and no file turns off the tracking of their digests. Releases are rendered
+/// before the patches of Flux's own objects are built, so this reads the files as text.
+pub(in crate::repository) fn tracks_digests(selection: &Selection, written: &[&Manifest]) -> bool {
+    let paths = selection.files.iter().map(|file| &file.path).chain(&selection.kustomizations);
+    let mut texts = paths.filter(|path| path.is_file()).flat_map(std::fs::read_to_string);
+    written.iter().any(|manifest| manifest.kind() == "OCIRepository")
+        && !texts.any(|text| text.contains("DisableChartDigestTracking=true"))
 }
 
 /// Returns the last value that some objects give to a feature gate.

@@ -16,7 +16,7 @@ pub(super) use decoding::rewrite;
 pub(super) use dependencies::check_references;
 pub(super) use ignore::{Ignore, RuleFiles};
 pub(super) use installation::Installation;
-pub(super) use installation::applies_releases;
+pub(super) use installation::{applies_releases, tracks_digests};
 pub(super) use operator::{sync_objects, syncs};
 pub(super) use release::release;
 pub(super) use scan::Scan;

@@ -33,6 +33,7 @@ pub(in crate::repository) fn release(
         values,
         ignore: reader.ignore.take(),
         packaging: reader.packaging.take(),
+        has_digest: context.tracks_digests && text(spec, &["chartRef", "kind"]) == "OCIRepository",
         is_kustomized: true,
         ..declared
     };

@@ -72,6 +72,8 @@ pub(super) struct Release {
     /// The files that Flux leaves out of a local chart.
     pub ignore: Option<Ignore>,
     pub packaging: Option<Packaging>,
+    /// Whether Flux adds the digest of its OCI artifact to the chart's version.
+    pub has_digest: bool,
     pub name: String,
     /// Empty for the default namespace of the check.
     pub namespace: String,
@@ -166,6 +168,7 @@ impl Release {
             chart,
             ignore: None,
             packaging: None,
+            has_digest: false,
             name: name.to_owned(),
             namespace: namespace.to_owned(),
             sets_namespace: false,

@@ -1,6 +1,10 @@
 //! Charts in Helm repositories and OCI registries, and their archives in the cache.
 
+use super::contents::File;
+use super::stage::with_build_metadata;
 use crate::repository::cache;
+use crate::secrets::url_credentials;
+use object::yaml;
 use std::fmt;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -49,9 +53,10 @@ impl RemoteChart {
 
     /// Removes the URL's credentials and query from a text.
     pub(crate) fn redact(&self, text: &str) -> String {
-        let authority = self.url.split('/').nth(2).unwrap_or_default();
-        let secrets =
-            [authority.rfind('@').map(|end| &authority[..=end]), self.url.find('?').map(|at| &self.url[at..])];
+        // These characters would end a URL within a text.
+        let url = self.url.replace([' ', '"', '\n'], "_");
+        let credentials = url_credentials(&url).next().map(|range| &self.url[range.start..=range.end]);
+        let secrets = [credentials, self.url.find('?').map(|at| &self.url[at..])];
         secrets.into_iter().flatten().fold(text.to_owned(), |text, secret| text.replace(secret, ""))
     }
 }
@@ -73,8 +78,30 @@ pub(super) fn packed_file(archive: &Path, name: &str) -> Option<Vec<u8>> {
     entry.read_to_end(&mut content).ok().map(|_| content)
 }
 
+/// Adds a digest of a chart's files to its version, as Flux adds that of the artifact.
+pub(super) fn add_digest(files: &mut [File]) {
+    let digest = cache::digest(&Vec::from_iter(files.iter().flat_map(|(_, content)| content.iter().copied())));
+    for (_, content) in files.iter_mut().filter(|(name, _)| name == "Chart.yaml") {
+        let chart = yaml::parse(content).ok().and_then(|chart| with_build_metadata(chart, &format!("{digest:.12}")));
+        *content = chart.map_or_else(|| content.clone(), String::into_bytes);
+    }
+}
+
 /// Returns whether a file is a complete archive of a chart.
 pub(in crate::repository) fn is_intact(archive: &Path) -> bool {
     let unpack = |file| std::io::copy(&mut flate2::read::GzDecoder::new(file).take(MAX_UNPACKED), &mut std::io::sink());
     std::fs::File::open(archive).and_then(unpack).is_ok() && packed_file(archive, "Chart.yaml").is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chart_is_shown_without_any_password() {
+        for password in ["plain", "with/slash", "with space", "with@sign"] {
+            let chart = RemoteChart::new(&format!("https://bot:{password}@charts.example/x"), "db", "1.0.0");
+            assert_eq!(chart.to_string(), "https://charts.example/x db 1.0.0");
+        }
+    }
 }

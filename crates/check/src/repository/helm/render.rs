@@ -388,8 +388,11 @@ impl<'a> Rendering<'a> {
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         let mut staged = self.stage(chart, root)?;
-        if self.revision.is_some() || self.installed.is_some() || self.clock.is_some() {
+        if self.revision.is_some() || self.installed.is_some() || self.clock.is_some() || release.has_digest {
             staged = contents::copy(&staged, |files| {
+                if release.has_digest {
+                    remote::add_digest(files);
+                }
                 self.clock.inspect(|clock| revision::set_clock(files, *clock));
                 files.extend(self.revision.map(revision::template));
                 self.installed.inspect(|installed| lookup::simulate(files, installed, &release.name, namespace));

@@ -37,13 +37,18 @@ pub(in crate::repository) fn indirect_inputs(chart: &Path) -> Vec<PathBuf> {
 
 /// Replaces the build metadata of the version in a staged `Chart.yaml`. An invalid file is left for Helm to report.
 pub(super) fn set_build_metadata(file: &Path, metadata: &str) -> io::Result<()> {
-    let mut chart = read(file);
-    let version = scalar(&chart, &["version"]);
-    let Some(number) = version.split('+').next().filter(|number| !number.is_empty()) else { return Ok(()) };
-    chart.set_at(&["version"], format!("{number}+{metadata}").into());
+    let Some(text) = with_build_metadata(read(file), metadata) else { return Ok(()) };
     // The copy may be read-only.
     std::fs::remove_file(file)?;
-    std::fs::write(file, yaml::to_string_unfolded(&chart))
+    std::fs::write(file, text)
+}
+
+/// Returns the text of a `Chart.yaml` with other build metadata, if it has a version.
+pub(super) fn with_build_metadata(mut chart: Value, metadata: &str) -> Option<String> {
+    let version = scalar(&chart, &["version"]);
+    let number = version.split('+').next().filter(|number| !number.is_empty())?;
+    chart.set_at(&["version"], format!("{number}+{metadata}").into());
+    Some(yaml::to_string_unfolded(&chart))
 }
 
 /// Stages one chart.

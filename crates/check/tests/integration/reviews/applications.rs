@@ -75,7 +75,7 @@ fn the_data_of_a_chart_depends_on_the_placement_of_its_component() {
     let step = |name| format!("{{name: {name}, type: apply-component, properties: {{component: {name}}}}}");
     let stepped = format!("workflow: {{steps: [{}, {}]}}", step("web"), step("db"));
     for (template, has_data) in [(CLAIM, true), (CONFIG_MAP, false)] {
-        let cache = cache_with(template);
+        let cache = cache_with(HTTP_CHART, template);
         for (fields, old, new, is_moved) in [
             (placed, "[local]", "[local], namespace: other", true),
             (placed, "[web, db]", "[web]", true),
@@ -89,16 +89,4 @@ fn the_data_of_a_chart_depends_on_the_placement_of_its_component() {
             expect(&report, "the objects that a controller creates", has_data && is_moved);
         }
     }
-}
-
-/// Returns a cache that has the chart `shop` of `https://charts.example`.
-fn cache_with(template: &str) -> TempDir {
-    let cache = repository(&[CHART, (TEMPLATE, template)]);
-    let mut package = Command::new("helm");
-    assert!(package.args(["package", "chart", "-d", "charts"]).current_dir(&cache).output().unwrap().status.success());
-    let digest = ring::digest::digest(&ring::digest::SHA256, b"https://charts.example\nshop\n1.0.0");
-    let key = String::from_iter(digest.as_ref().iter().map(|byte| format!("{byte:02x}")));
-    let charts = cache.path().join("charts");
-    std::fs::rename(charts.join("shop-1.0.0.tgz"), charts.join(format!("{key}.tgz"))).unwrap();
-    cache
 }

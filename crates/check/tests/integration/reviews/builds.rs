@@ -310,3 +310,20 @@ fn only_the_source_of_a_replacement_affects_unknown_objects() {
         expect(&review(&files, &[("apps/a.yaml", &source.replace("one", "two"))]), "not compared", true);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn argo_cd_expands_its_variables_in_common_labels() {
+    let objects = [("apps/kustomization.yaml", "resources: [a.yaml]"), ("apps/a.yaml", DEPLOYMENT)];
+    for (value, is_changed) in
+        [("$ARGOCD_APP_NAME", true), ("${ARGOCD_APP_NAME}", true), ("$ARGOCD_APP_NAMESPACE", false)]
+    {
+        let application = with_options(&format!("kustomize: {{commonLabels: {{of: 'x-{value}'}}}}"));
+        let files = [&objects[..], &[("shop.yaml", &application)]].concat();
+        let report = review(&files, &[("shop.yaml", &application.replace("name: shop", "name: store"))]);
+        expect(&report, "immutable", is_changed);
+        expect(&report, "a valid label must", false);
+    }
+    let application = with_options("kustomize: {commonLabels: {of: $ARGOCD_APP_REVISION_SHORT}}");
+    expect(&review(&[], &[&objects[..], &[("shop.yaml", &application)]].concat()), r#""severity":"error""#, false);
+}

@@ -66,3 +66,49 @@ fn a_new_claim_must_survive_the_next_sync() {
     }
     expect(&review_in(APPLICATION, CONFIG_MAP, CLAIM), "each later rollout", false);
 }
+
+#[test]
+fn a_new_job_must_survive_the_next_sync() {
+    let expiring = JOB.replacen("spec: {", "spec: {ttlSecondsAfterFinished: 0, ", 1);
+    let hook = annotated(JOB, "argocd.argoproj.io/hook: PreSync");
+    for (options, job, fails) in [
+        ("Replace=true", JOB, true),
+        ("", JOB, false),
+        ("Replace=true", &expiring, false),
+        ("Replace=true", &hook, false),
+    ] {
+        expect(&review_in(&with_sync_options(options), CONFIG_MAP, job), "lacks the generated selector", fails);
+    }
+}
+
+fn with_environment(variables: &[&str]) -> String {
+    let items = variables.iter().map(|it| format!("{{name: {}, value: hunter{}}}", &it[..1], &it[1..]));
+    DEPLOYMENT.replace("image: web", &format!("image: web, env: [{}]", Vec::from_iter(items).join(", ")))
+}
+
+#[test]
+fn a_failed_merge_is_an_error() {
+    let ports = |ports: &str| service(&format!("ports: [{{name: web, port: 80}}, {ports}]"));
+    let unnamed = DEPLOYMENT.replace("containers", "imagePullSecrets: [{name: ''}], containers");
+    for (old, new, expected) in [
+        (with_environment(&["A1", "B1"]), with_environment(&["A1", "B1", "C1", "A2"]), &["error"][..]),
+        (with_environment(&["A1", "B1"]), with_environment(&["A1", "B1", "A2"]), &[]),
+        (ports(""), ports(&format!("{TCP}, {{name: dhcp, port: 67}}, {UDP}")), &["error"]),
+        (DEPLOYMENT.to_owned(), unnamed, &["error"]),
+    ] {
+        let report = review_in(APPLICATION, &old, &new);
+        assert_eq!(severities(&report, "the strategic merge of the update fails"), expected, "{new}: {report}");
+        expect(&report, "hunter", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_failed_merge_is_proven_only_without_server_side_apply() {
+    let [old, new] = [&["A1", "B1"][..], &["A1", "B1", "C1", "A2"]].map(with_environment);
+    for (settings, expected) in [("", "warning"), ("  install: {serverSideApply: false}", "error")] {
+        let files = [("shop.yaml", &*format!("{RELEASE}{settings}")), CHART, (TEMPLATE, &old)];
+        let report = review(&files, &[(TEMPLATE, &new)]);
+        assert_eq!(severities(&report, "the strategic merge of the update fails"), [expected], "{report}");
+    }
+}

@@ -241,3 +241,17 @@ fn with_sync_options(options: &str) -> String {
 fn annotated(object: &str, annotations: &str) -> String {
     object.replace("metadata: {", &format!("metadata: {{annotations: {{{annotations}}}, "))
 }
+
+const HTTP_CHART: &str = "https://charts.example\nshop\n1.0.0";
+
+/// Returns a cache with the chart `shop`. `address` has its URL, its name and its version.
+fn cache_with(address: &str, template: &str) -> TempDir {
+    let cache = repository(&[CHART, (TEMPLATE, template)]);
+    let mut package = Command::new("helm");
+    assert!(package.args(["package", "chart", "-d", "charts"]).current_dir(&cache).output().unwrap().status.success());
+    let digest = ring::digest::digest(&ring::digest::SHA256, address.as_bytes());
+    let key = String::from_iter(digest.as_ref().iter().map(|byte| format!("{byte:02x}")));
+    let charts = cache.path().join("charts");
+    std::fs::rename(charts.join("shop-1.0.0.tgz"), charts.join(format!("{key}.tgz"))).unwrap();
+    cache
+}

@@ -309,3 +309,20 @@ fn the_namespace_of_an_unchanged_application_that_deploys_itself_is_watched() {
     let files = [CHART, (TEMPLATE, &application.replace("path: apps", "path: chart"))];
     expect(&review(&files, &[]), "not known to watch", false);
 }
+
+#[test]
+fn a_claim_can_get_a_static_volume_without_naming_it() {
+    let claim = claim_of_class("manual");
+    for (binding, is_static) in [
+        ("storageClassName: manual", true),
+        ("storageClassName: manual, claimRef: {namespace: default, name: data}", true),
+        ("storageClassName: manual, claimRef: {namespace: default, name: other}", false),
+        ("storageClassName: other", false),
+    ] {
+        let spec = "capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], nfs: {server: nas, path: /a}";
+        let volume =
+            format!("{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: v}}, spec: {{{spec}, {binding}}}}}");
+        let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &claim), ("apps/v.yaml", &volume)];
+        expect(&review(&files, &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))]), "static volume v", is_static);
+    }
+}

@@ -321,3 +321,23 @@ stringData: {password: x{{ .Values.password | default (randAlphaNum 16) }} }";
         }
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn flux_adds_the_digest_of_an_artifact_to_the_version_of_its_chart() {
+    let labelled = CONFIG_MAP.replace("{name", "{labels: {chart: 'shop-{{ .Chart.Version }}'}, name");
+    let cache = cache_with("oci://charts.example/shop\n\n1.0.0", &labelled);
+    let release = "{apiVersion: source.toolkit.fluxcd.io/v1, kind: OCIRepository, metadata: {name: shop},
+ spec: {url: 'oci://charts.example/shop', ref: {tag: 1.0.0}}}
+---
+{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: shop},
+ spec: {chartRef: {kind: OCIRepository, name: shop}}}";
+    for (gates, expected) in [("", &["error"][..]), ("DisableChartDigestTracking=true", &[])] {
+        let flux = ("flux.yaml", &*format!("{CONFIG_MAP}data: {{args: '{gates}'}}").replace("settings", "flux"));
+        let roots = [repository(&[flux]), repository(&[flux, ("a.yaml", release)])];
+        let cached = |root: &TempDir| Sources { cache: Some(cache.path().into()), ..sources(root.path()) };
+        let report = compare_sources(roots.each_ref().map(cached));
+        expect(&report, r#""rendered":1"#, true);
+        assert_eq!(severities(&report, "shop-1.0.0+"), expected, "{report}");
+    }
+}
