@@ -141,10 +141,12 @@ impl History<'_> {
             return Ok(Vec::new());
         };
         let versions = Vec::from_iter(steps.iter().flat_map(|step| &step.manifests).map(|it| to_json(&it.object)));
-        let is_new_version =
-            |edit: &Edit| edit.apply(&manifest.object).is_ok_and(|new| !versions.contains(&to_json(&new)));
+        let builds_on_it = |next: &Edit| {
+            let discards_it = next.value.is_none() && edit.field.starts_with(&next.field);
+            !discards_it && next.apply(&manifest.object).is_ok_and(|new| !versions.contains(&to_json(&new)))
+        };
         let mut candidates = self.candidates(manifest, &edited.edits).unwrap_or_default();
-        candidates.retain(|candidate| candidate.edit.as_ref().is_some_and(is_new_version));
+        candidates.retain(|candidate| candidate.edit.as_ref().is_some_and(builds_on_it));
         let addition = Addition { manifest, leaf: &case.candidate.leaf, objects };
         let selected = addition.follow_ups(candidates, &self.search.outcome.lock().fields);
         let follow_up = |candidate| Case { sample: case.sample, earlier: edited.edits.clone(), candidate };

@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn related_fields_precede_the_others() {
-        let others = "a: x, b: x, c: x, d: x, e: x, f: x";
+        let others = "a: other, b: other, c: other, d: other, e: other";
         let service = json!({"kind": "Service", "metadata": {}, "spec": {"externalName": "db.example.com"}});
         let objects = [Rules::default().reduce(service).unwrap().into()];
         for (spec, leaf, expected) in [
@@ -93,13 +93,12 @@ mod tests {
             ("expose: true, host: db.example.com", "expose", "host"),
             ("expose: true, idle: 9", "expose", "idle"),
         ] {
-            let spec = format!("{{{}, {spec}}}", others.replace('x', "other"));
+            let spec = format!("{{{others}, {spec}}}");
             let manifest =
                 Manifest::of(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, spec: {spec}}}"));
             let leaf = Vec::from_iter(format!("spec.{leaf}").split('.').map(str::to_owned));
             let mut candidates = generate::candidates(&manifest, &Value::Null, &[], 0, &|_| false);
-            candidates.retain(|it| it.edit.as_ref().is_some_and(|edit| edit.value != Some(false.into())));
-            candidates.retain(|it| it.edit.as_ref().is_some_and(|edit| edit.value.is_some()));
+            candidates.retain(|it| it.edit.iter().flat_map(|edit| &edit.value).any(|value| *value != false));
             let fields = [("Db:spec.idle".to_owned(), Coverage::NoEffect)].into();
             let selected =
                 Addition { manifest: &manifest, leaf: &leaf, objects: &objects }.follow_ups(candidates, &fields);
