@@ -52,6 +52,8 @@ pub(crate) enum Cause {
     UnlistedField,
     /// Another Kubernetes version has the field.
     FieldOfOtherVersion,
+    /// The newest Kubernetes version accepts the object.
+    RelaxedRule,
     /// Another Kubernetes version has the API.
     ApiOfOtherVersion,
     /// The group has CRDs, but none for this kind.
@@ -70,6 +72,8 @@ pub(crate) enum Cause {
     Recreated,
     /// The server rejects the update, but not for a fault that the object has by itself.
     RejectedUpdate,
+    /// No CRD allows the metadata of an object without a schema.
+    InvalidMetadata,
     /// The patch of a client-side update cannot be computed or applied.
     FailedMerge,
     /// The server rejects the update, unless an unknown value equals the one that it replaces.

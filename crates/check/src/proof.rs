@@ -251,7 +251,8 @@ impl Facts<'_> {
     /// Returns the missing part of the proof that the cluster rejects the object.
     fn doubt(&self, error: &Diagnostic) -> Option<Doubt> {
         let Entry { manifest, deployer, .. } = self.entry;
-        let has_later_field = self.diagnostics.iter().any(|other| other.cause == Cause::FieldOfOtherVersion);
+        let may_be_valid = error.cause == Cause::RelaxedRule
+            || self.diagnostics.iter().any(|other| other.cause == Cause::FieldOfOtherVersion);
         let is_gated = manifest.kind() == "HorizontalPodAutoscaler"
             && error.field == "spec.minReplicas"
             && manifest.field(&error.field) == Some(&Value::Int(0));
@@ -281,7 +282,7 @@ impl Facts<'_> {
         let may_apply = self.entry.is_applied_by_helm() && deployer.has_open_method();
         let doubts = [
             (self.may_lack_value(error), Doubt::UnknownValues),
-            (has_later_field && self.may_have_other_version(), Doubt::KubernetesVersion),
+            (may_be_valid && self.may_have_other_version(), Doubt::KubernetesVersion),
             (error.cause == Cause::RejectedUpdate && may_be_reconciled, Doubt::ArgoVersion),
             (error.cause == Cause::FailedMerge && may_apply, Doubt::HelmMethod),
             (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),

@@ -3,6 +3,7 @@
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::pipeline::Target;
+use crate::repository::deploying_tool;
 use apiserver::catalogue::{Catalogue, Resource};
 use kinds::internal::other_versions;
 use object::field::{FieldError, Path};
@@ -81,7 +82,8 @@ pub(crate) fn explain(
     }
 }
 
-/// Returns a warning for each part of the metadata that no CRD allows. An aggregated API may have other rules.
+/// Reports each part of the metadata that no CRD allows. That is an error only for a deployer, because another kind may be
+/// of an aggregated API, which has its own rules.
 pub(crate) fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
     let Some(mut metadata) = object.metadata().filter(|_| !object.name().is_empty()).cloned() else {
         return Vec::new();
@@ -89,9 +91,9 @@ pub(crate) fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
     // The server drops the namespace if the kind is cluster-scoped.
     metadata.remove("namespace");
     let faults = object::metadata::validate(&metadata, false, names::dns1123_subdomain, &Path::ROOT.child("metadata"));
-    let warn =
-        |fault: FieldError| Diagnostic::new(Severity::Warning, &fault.field, format!("no CRD allows this: {fault}"));
-    faults.into_iter().map(warn).collect()
+    let severity = if deploying_tool(object).is_some() { Severity::Error } else { Severity::Warning };
+    let report = |fault: FieldError| Diagnostic::new(severity, &fault.field, format!("no CRD allows this: {fault}"));
+    faults.into_iter().map(|fault| report(fault).caused_by(Cause::InvalidMetadata)).collect()
 }
 
 /// Returns whether an object is a custom resource whose kind no CRD defines, in any version.

@@ -1,14 +1,16 @@
 //! Checks manifests against several Kubernetes versions, and reports each finding once.
 
 use crate::coverage::Coverage;
-use crate::inventory::Inventory;
+use crate::finding::{Cause, Diagnostic};
+use crate::inventory::{Inventory, Tool};
+use crate::pipeline::{self, Job};
 use crate::review::Change;
 use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::validate::Check;
 use crate::worker::{self, WorkerError};
-use crate::{Finding, Outcome, report};
-use object::internal::version::Version;
+use crate::{Finding, Outcome, Severity, report};
+use object::internal::version::{self, Version};
 use object::map;
 use std::collections::HashMap;
 use std::process::Command;
@@ -58,8 +60,8 @@ fn names(versions: &[Version]) -> Vec<String> {
     versions.iter().map(Version::to_string).collect()
 }
 
-/// Validates the input on each version of the settings. `worker` returns a command that selects a version and calls
-/// [`worker::serve`].
+/// Validates the input on each version of the settings, or on that of this process if they have at most one. `worker` returns
+/// a command that selects a version and calls [`worker::serve`].
 pub fn compare(
     current: &Inventory,
     previous: Option<&Inventory>,
@@ -67,11 +69,23 @@ pub fn compare(
     worker: impl Fn(Version) -> Command + Sync,
 ) -> Result<Report, WorkerError> {
     let (check, versions) = (Check::new(current, previous, settings), &settings.versions);
-    let diagnose = &|version: Version| {
-        check.run(version, &|job| {
-            worker::call(worker(version), &worker::request(job), job.objects.len() + job.context.len())
-        })
+    let call = |version: Version, job: &Job| {
+        worker::call(worker(version), &worker::request(job), job.objects.len() + job.context.len())
     };
+    if versions.len() <= 1 {
+        // The newest version may lack a feature gate that the user has set.
+        let may_be_newer = versions.is_empty()
+            && !settings.has_feature_gates
+            && current.deployers.iter().any(|deployer| deployer.site.is_cluster || deployer.tool != Tool::User);
+        return check.run(version::selected(), &|job| {
+            let mut diagnostics = pipeline::diagnose(job)?;
+            if may_be_newer && diagnostics.iter().flatten().any(is_rejection) {
+                mark_relaxed(&mut diagnostics, &call(Version::NEWEST, job)?);
+            }
+            Ok(diagnostics)
+        });
+    }
+    let diagnose = &|version: Version| check.run(version, &|job| call(version, job));
     let replies: Vec<_> = std::thread::scope(|scope| {
         let calls: Vec<_> = versions.iter().map(|version| scope.spawn(move || diagnose(*version))).collect();
         calls.into_iter().map(|call| call.join().unwrap_or(Err(WorkerError::Malformed))).collect()
@@ -88,6 +102,20 @@ pub fn compare(
     merged.findings.sort_by_key(|(finding, _)| finding.manifest);
     let (findings, versions) = merged.findings.into_iter().unzip();
     Ok(Report { outcome: Outcome { findings, ..outcome }, versions, changes })
+}
+
+fn is_rejection(diagnostic: &Diagnostic) -> bool {
+    diagnostic.severity == Severity::Error && diagnostic.cause == Cause::Other
+}
+
+/// Marks the rejections of each object that the newest version accepts.
+fn mark_relaxed(diagnostics: &mut [Vec<Diagnostic>], newest: &[Vec<Diagnostic>]) {
+    let is_accepted =
+        |all: &[Diagnostic]| all.iter().all(|it| matches!(it.severity, Severity::Warning | Severity::Note));
+    let accepted = diagnostics.iter_mut().zip(newest).filter(|(_, newest)| is_accepted(newest));
+    for rejection in accepted.flat_map(|(own, _)| own).filter(|it| is_rejection(it)) {
+        rejection.cause = Cause::RelaxedRule;
+    }
 }
 
 #[derive(Default)]
@@ -154,7 +182,6 @@ fn type_and_detail(finding: &Finding) -> Option<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Severity;
 
     fn merge(older: &[&str], newer: &[&str]) -> Vec<(String, usize)> {
         let finding = |text: &&str| Finding {

@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 16] = [
+const CAUSES: [Cause; 18] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -33,6 +33,8 @@ const CAUSES: [Cause; 16] = [
     Cause::UnknownUpdate,
     Cause::UnlistedField,
     Cause::FailedMerge,
+    Cause::InvalidMetadata,
+    Cause::RelaxedRule,
 ];
 const METHODS: [Method; 4] = [Method::Create, Method::ClientSide, Method::ServerSide, Method::Replace];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];

@@ -144,6 +144,8 @@ struct Context<'a> {
     first_kustomization: String,
     /// The API versions that the files define, and those that they use.
     custom_types: [BTreeSet<String>; 2],
+    /// The URL under which Flux reads this repository, if a source among the files reveals it.
+    own_url: Option<String>,
     /// Whether Flux is assumed to add the digest of an OCI artifact to the version of its chart.
     tracks_digests: bool,
     /// The previous revision decides these for both, because an object must have one identity.
@@ -240,6 +242,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         kustomize: kustomize::program(),
         first_kustomization: String::new(),
         custom_types: Default::default(),
+        own_url: None,
         tracks_digests: false,
         cluster_kinds: previous.map(|previous| previous.cluster_kinds.clone()).unwrap_or_default(),
     };
@@ -453,6 +456,7 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     let deployer = || written.iter().find(|it| roots::cluster_tool(context, it).is_some());
     let first = selection.kustomizations.first().map(name).or_else(|| Some(deployer()?.file().to_owned()));
     context.first_kustomization = first.or_else(|| selection.charts.first().map(name)).unwrap_or_default();
+    context.own_url = flux::own_url(&written, &context.names);
     context.tracks_digests = context.follows_all() && flux::tracks_digests(selection, &written);
     context.custom_types = helm::custom_types(&written);
     let files = selection.files.iter().zip(parsed).map(|(file, content)| Written::new(file, content));

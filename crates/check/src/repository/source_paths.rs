@@ -27,6 +27,8 @@ pub(super) struct GitSource {
     pub is_own: bool,
     /// Whether it is the default branch of a remote.
     pub is_remote: bool,
+    /// Whether a remote of the checkout has the name of its repository, if that can be told.
+    pub has_own_name: Option<bool>,
     /// Whether it is another branch than the default one, in a repository that is none of the checkout's remotes.
     pub is_branch_of_fork: bool,
     /// Why its files probably differ from those of the checkout.
@@ -64,12 +66,14 @@ impl GitSource {
                 .trim_start_matches("refs/tags/")
                 .trim_start_matches('v')
                 .starts_with(|c: char| c.is_ascii_digit());
-        let mismatch = match is_known && !remotes.is_empty() && !remotes.iter().any(is_namesake) {
-            true => Some("no Git remote of this checkout has the name of the source's repository"),
-            false => (is_commit || is_tag).then_some("the source is pinned to a tag or a commit"),
+        let has_own_name = (is_known && !remotes.is_empty()).then(|| remotes.iter().any(is_namesake));
+        let mismatch = match has_own_name {
+            Some(false) => Some("no Git remote of this checkout has the name of the source's repository"),
+            Some(true) | None => (is_commit || is_tag).then_some("the source is pinned to a tag or a commit"),
         };
         GitSource {
-            is_branch_of_fork: !is_default && is_known && !remotes.is_empty() && !remotes.contains(&name),
+            has_own_name,
+            is_branch_of_fork: !is_default && has_own_name.is_some() && !remotes.contains(&name),
             url: name.clone(),
             name,
             revision: if is_default { "" } else { revision }.to_owned(),

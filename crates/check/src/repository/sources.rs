@@ -385,7 +385,7 @@ impl<'a> Declared<'a> {
             let reason = "only the Kustomizations in a directory are followed";
             return owner.skip(Gap::OutsidePaths, "path", reason, &mut self.build);
         }
-        if flux.is_foreign(references) {
+        if flux.is_foreign(context, references) {
             let message = "not checked: the source is another repository";
             if flux.directory(context, references).is_some() {
                 self.build.opaque(Opaque::Source, Vec::new());

@@ -9,8 +9,10 @@ use super::{Change, Review, is_accepted, loss, names, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{is_crd, type_of};
-use crate::inventory::{Entry, Extent, Hazard, Method, Retained, Site, Tool, Update, has_argo_option, has_flux_option};
-use crate::proof::Judgement;
+use crate::inventory::{
+    Deployer, Entry, Extent, Hazard, Method, Retained, Site, Tool, Update, has_argo_option, has_flux_option,
+};
+use crate::proof::{Doubt, Judgement};
 use crate::repository::fields::{entries, given, is_true};
 use crate::unknown::{CIPHERTEXT, has_placeholder};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -95,7 +97,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     for new in review.new.deployers {
         let Some(place) = &new.place else { continue };
         let denial = projects.deny_application(new).or_else(|| watched.ignores(review, new));
-        let obstacles = denial.into_iter().chain(waits.deadlock(new));
+        let obstacles = denial.into_iter().chain(waits.deadlock(new)).chain(first_guess(review, new));
         for obstacle in obstacles.filter(|obstacle| !known.contains(&(super::key(new), obstacle.clone()))) {
             let is_accepted = review.settings.accepted.iter().any(|name| names(name, &new.name, &new.home().name));
             let severity = if is_accepted { Severity::Note } else { Severity::Warning };
@@ -106,11 +108,25 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     findings
 }
 
+/// Reports a path that exists only below a subdirectory, if all previous paths start at the top of the repository.
+fn first_guess(review: &Review, new: &Deployer) -> Option<String> {
+    let is_guessed = |deployer: &Deployer| deployer.doubt == Some(Doubt::GuessedSource);
+    let known = || review.old.deployers.iter().filter(|old| !old.paths.is_empty());
+    let is_first = is_guessed(new) && !new.parent.as_deref().is_some_and(is_guessed);
+    (is_first && known().next().is_some() && !known().any(|old| is_guessed(old)))
+        .then(|| Doubt::GuessedSource.reason().to_owned())
+}
+
 /// Reports a new object that nothing deploys, although it lies beside one that a kustomization or a deployer has.
 fn unlisted_file(review: &Review, added: &Entry) -> Option<Finding> {
     let is_namesake =
         |old: &Entry| (old.manifest.kind(), old.manifest.name()) == (added.manifest.kind(), added.manifest.name());
     if review.pairing.removed(review.old).any(|(_, old)| is_namesake(old)) {
+        return None;
+    }
+    // An unused kustomization can include a file that a deployer applies too.
+    let is_copy = |other: &Entry| other.manifest.file() == added.manifest.file() && !other.deployer.is_unreached();
+    if review.new.entries.iter().any(is_copy) {
         return None;
     }
     let directory = Path::new(added.manifest.file()).parent();

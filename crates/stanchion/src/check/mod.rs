@@ -322,16 +322,13 @@ fn unusable(message: &str) -> ExitCode {
     ExitCode::from(2)
 }
 
-/// Validates in this process, or in one process for each Kubernetes version.
+/// Validates with a further process for each Kubernetes version other than that of this one.
 fn validate(
     current: &Inventory,
     previous: Option<&Inventory>,
     settings: &Settings,
     worker_flags: &[String],
 ) -> Result<Report, Failure> {
-    if settings.versions.len() <= 1 {
-        return Ok(internal::run(current, previous, settings)?);
-    }
     let program = std::env::current_exe()?;
     let worker = |version: Version| {
         let mut command = Command::new(&program);

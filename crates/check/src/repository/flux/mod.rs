@@ -70,6 +70,14 @@ pub(super) fn is_bootstrap_output(path: &Path) -> bool {
     path.ends_with(OWN_SOURCE) || ["gotk-components.yaml", "gotk-sync.yaml"].into_iter().any(is_generated)
 }
 
+/// Returns the URL of a GitRepository that has the name of one of the checkout's remotes.
+pub(super) fn own_url(written: &[&Manifest], names: &Names) -> Option<String> {
+    let sources = written.iter().filter(|manifest| is_flux(manifest) && manifest.kind() == "GitRepository");
+    let mut urls = sources.map(|source| (text(&source.value, &["spec", "url"]), source.file()));
+    urls.find(|(url, file)| GitSource::new(url, "", file, names).has_own_name == Some(true))
+        .map(|(url, _)| url.to_owned())
+}
+
 /// Returns the source of a Kustomization or a HelmRelease. That of a HelmChart follows it.
 pub(super) fn sources_of<'r>(user: &Manifest, references: &'r References) -> Vec<&'r Manifest> {
     let source_of = |object: &Value| {
@@ -159,11 +167,11 @@ impl Kustomization {
     }
 
     /// Returns whether its source is known to be another Git repository than the cluster's.
-    pub fn is_foreign(&self, references: &References) -> bool {
+    pub fn is_foreign(&self, context: &Context<'_>, references: &References) -> bool {
         let name = |url: &str| normalize(url).rsplit('/').next().map(str::to_owned);
         let own = references.closest(["GitRepository", "", OWN_SOURCE], &self.manifest).pop();
-        let urls =
-            own.and_then(|own| own.value.str_at(&["spec", "url"])).zip(self.source_spec(references).str_at(&["url"]));
+        let own = own.and_then(|own| own.value.str_at(&["spec", "url"])).or(context.own_url.as_deref());
+        let urls = own.zip(self.source_spec(references).str_at(&["url"]));
         self.mirrors_repository(references) && urls.is_some_and(|(own, other)| name(own) != name(other))
     }
 

@@ -146,3 +146,19 @@ fn a_new_file_beside_one_that_is_applied_by_hand_needs_no_kustomization() {
     let report = review(&[("argo/a.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)], &[("argo/b.yaml", project)]);
     expect(&report, r#""severity":"warning""#, false);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unused_kustomization_may_include_a_new_deployed_file() {
+    let application = APPLICATION.replace("path: apps", "path: src/apps");
+    let files = [
+        ("argo/a.yaml", &*application),
+        ("src/kustomization.yaml", "resources: [apps]"),
+        ("src/apps/kustomization.yaml", "resources: [a.yaml]"),
+        ("src/apps/a.yaml", CONFIG_MAP),
+    ];
+    for (resources, is_unlisted) in [("resources: [a.yaml, b.yaml]", false), ("resources: [a.yaml]", true)] {
+        let report = review(&files, &[("src/apps/kustomization.yaml", resources), ("src/apps/b.yaml", CLAIM)]);
+        expect(&report, "nothing deploys it", is_unlisted);
+    }
+}

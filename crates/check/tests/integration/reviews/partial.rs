@@ -93,3 +93,32 @@ fn the_quotes_around_a_default_are_not_part_of_its_value() {
         expect(&report, "restartPolicy: Unsupported value", is_rejected);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_source_is_another_repository_if_a_remote_names_a_different_one() {
+    let source = |name: &str| {
+        let spec = format!("spec: {{url: 'https://git.example/us/{name}'}}");
+        format!("{{apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {{name: {name}}}, {spec}}}")
+    };
+    let sources = [source("fleet"), source("org")].join("\n---\n");
+    for (remote, used, is_built) in [("fleet", "org", false), ("fleet", "fleet", true), ("renamed", "org", true)] {
+        let report = check(&[
+            (".git/config", &format!("[remote \"origin\"]\nurl = https://git.example/us/{remote}\n")),
+            ("flux/sources.yaml", &sources),
+            ("flux/apps.yaml", &FLUX.replace("flux-system", used)),
+            ("apps/data.yaml", "a: b"),
+        ]);
+        expect(&report, "failed to decode Kubernetes YAML", is_built);
+    }
+}
+
+#[test]
+fn a_path_that_starts_in_a_subdirectory_is_reported_unless_that_is_the_custom() {
+    let [top, below] = ["src/apps", "apps"].map(|path| APPLICATION.replace("path: apps", &format!("path: {path}")));
+    for (old, expected) in [(&top, &["warning"][..]), (&below, &[])] {
+        let files = [(".git/config", ""), ("src/argo/a.yaml", old), ("src/apps/a.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("src/argo/a.yaml", &below)]);
+        assert_eq!(severities(&report, "exists only in a subdirectory"), expected, "{report}");
+    }
+}

@@ -222,3 +222,14 @@ fn an_object_that_does_not_fit_in_storage_is_an_error() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_cannot_render_metadata_that_no_crd_allows() {
+    let widget = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: Shop}}";
+    let files = [("shop.yaml", &*APPLICATION.replace("path: apps", "path: chart")), CHART, (TEMPLATE, CONFIG_MAP)];
+    for (object, expected) in [(widget, "warning"), (&REMOTE.replace("name: db", "name: DB"), "error")] {
+        let report = review(&files, &[("chart/templates/b.yaml", object)]);
+        assert_eq!(severities(&report, "no CRD allows"), [expected], "{report}");
+    }
+}

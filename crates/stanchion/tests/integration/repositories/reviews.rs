@@ -122,6 +122,18 @@ fn only_new_findings_fail_and_a_change_can_be_accepted() {
 }
 
 #[test]
+fn a_value_that_a_later_version_accepts_needs_the_version_of_the_cluster() {
+    let service = |name, value| {
+        object("v1", "Service", name, &format!("spec: {{ports: [{{port: 80}}], trafficDistribution: {value}}}"))
+    };
+    let services = service("later", "PreferSameZone") + &service("never", "PreferMoon");
+    let repository = Repository::new(&[("shop.yaml", &application("shop", "")), ("apps/a.yaml", &services)]);
+    repository.reports(".", &["warning: Service later", "error: Service never"]);
+    repository.reports("--kubernetes-version 1.33 .", &["error: Service later", "error: Service never"]);
+    repository.reports("apps/a.yaml", &["error: Service later", "error: Service never"]);
+}
+
+#[test]
 #[ignore = "needs git"]
 fn a_guess_about_the_cluster_proves_an_error_only_in_a_changed_object() {
     let schema = r#"{"type": "object", "properties": {"mode": {"type": "string", "enum": ["a"]}}}"#;
