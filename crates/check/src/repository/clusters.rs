@@ -446,13 +446,15 @@ impl<'a> Trees<'a> {
         roots.iter().map(|root| (root.node, scope(root))).collect()
     }
 
-    /// Returns the directories in which Flux or Argo CD decides what is deployed. Deployers that are all applied by hand
-    /// may be examples, so they decide only in the smallest directory with them and all that they deploy.
+    /// Returns the directories in which Flux or Argo CD decides what is deployed. Deployers that are all applied by hand,
+    /// other than a bootstrap, may be examples, so they decide only in the smallest directory with them and all that they deploy.
     fn managed_directories(&self) -> Vec<PathBuf> {
         let checked = self.context.names.checked();
         let mut files: Vec<&PathBuf> = Vec::new();
-        for Node { root, parent, build, .. } in self.below.values().flatten().filter(|it| it.build.uses_repository) {
-            let is_applied_by_hand = *parent == Some(*root);
+        for Node { root, parent, build, deployer, .. } in
+            self.below.values().flatten().filter(|it| it.build.uses_repository)
+        {
+            let is_applied_by_hand = *parent == Some(*root) && !flux::is_bootstrap_object(&deployer.object);
             let has_known_path = !build.covered.is_empty() || !build.configured_charts.is_empty();
             let root = &self.nodes[*root].file;
             files.extend(build.covered.iter().chain(&build.configured_charts).chain([root]));

@@ -155,6 +155,9 @@ impl<'a> Deployments<'a> {
             for ((node, source), build) in sources.iter().zip(&mut builds) {
                 self.substitute(*node, source, build);
             }
+            // Variables can be in the name and the URL of a source.
+            let built = builds.iter().flat_map(|build| &build.manifests);
+            self.declared.add(built.filter(|manifest| manifest.kind() == "GitRepository"));
             let synced =
                 parallel::map(&builds, |build| flux::sync_objects(self.context, &self.declared, &build.manifests));
             self.declared.add(synced.iter().flatten());

@@ -17,6 +17,7 @@ const HOLD: &str = "Hold";
 const TEXT: &str = "Text";
 const FLAG: &str = "Flag";
 const ITEMS: &str = "Items";
+const SPAN: &str = "Span";
 
 /// The fields of each type. A kind stands for its `spec`, and a type can have several rows. With `field:Type`, the value
 /// or each of its items is looked up in turn. Any other field can have any content.
@@ -61,7 +62,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("Kustomization", "kubeConfig:KubeConfig decryption:Live targetNamespace:Text namePrefix:Text nameSuffix:Text"),
     ("Kustomization", "patches:Items images:Items components:Items ignoreMissingComponents:Flag commonMetadata"),
     ("Kustomization", "buildMetadata:Items postBuild:PostBuild dependsOn:Items serviceAccountName:Live ignore:Hold"),
-    ("Kustomization", "interval:Text retryInterval:Text timeout:Text wait:Flag"),
+    ("Kustomization", "interval:Span retryInterval:Span timeout:Span wait:Flag"),
     ("Kustomization", "healthChecks:Items healthCheckExprs:Items validation"),
     ("KubeConfig", "secretRef:Live"),
     ("PostBuild", "substitute substituteFrom:Items substituteStrategy"),
@@ -69,7 +70,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("HelmRelease", "kubeConfig:KubeConfig values valuesFrom:ValuesFrom postRenderers:PostRenderer commonMetadata"),
     ("HelmRelease", "suspend:Hold dependsOn:Items"),
     ("HelmRelease", "install:Action upgrade:Action test rollback uninstall driftDetection serviceAccountName:Live"),
-    ("HelmRelease", "interval:Text timeout:Text maxHistory persistentClient waitStrategy healthCheckExprs"),
+    ("HelmRelease", "interval:Span timeout:Span maxHistory persistentClient waitStrategy healthCheckExprs"),
     ("ChartTemplate", "metadata spec:HelmChart"),
     ("ValuesFrom", "kind name valuesKey targetPath optional literal"),
     ("PostRenderer", "kustomize:PostKustomize"),
@@ -119,12 +120,21 @@ pub(super) fn malformed_fields_at(type_name: &str, path: &str, value: &Value) ->
     let demand = |leaf: &Leaf| match (leaf.type_name?, leaf.value) {
         (_, Value::String(text)) if has_placeholder(text) || text.contains("{{") => None,
         (TEXT, Value::String(_)) | (FLAG, Value::Bool(_)) | (ITEMS, Value::Array(_)) | ("" | LIVE | HOLD, _) => None,
+        (SPAN, Value::String(text)) if is_span(text) => None,
+        (SPAN, _) => Some("a duration in ms, s, m or h, such as 1h30m"),
         (TEXT, _) => Some("a string"),
         (FLAG, _) => Some("true or false"),
         (ITEMS, _) => Some("a list"),
         _ => Some("a mapping"),
     };
     leaves(type_name, path, value).into_iter().filter_map(|leaf| demand(&leaf).map(|it| (leaf.path, it))).collect()
+}
+
+/// Returns whether a duration has the pattern of Flux's CRDs.
+fn is_span(text: &str) -> bool {
+    let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_number = |text: &str| text.splitn(2, '.').all(is_digits);
+    text.replace("ms", "s").strip_suffix(['s', 'm', 'h']).is_some_and(|rest| rest.split(['s', 'm', 'h']).all(is_number))
 }
 
 /// Returns an edited field whose effect only the cluster can show.
@@ -200,7 +210,7 @@ mod tests {
     fn every_named_type_has_a_row() {
         for (_, inner) in FIELDS.iter().flat_map(|(name, _)| fields_of(name)) {
             assert!(
-                ["", LIVE, HOLD, TEXT, FLAG, ITEMS].contains(&inner) || fields_of(inner).next().is_some(),
+                ["", LIVE, HOLD, TEXT, FLAG, ITEMS, SPAN].contains(&inner) || fields_of(inner).next().is_some(),
                 "{inner}"
             );
         }

@@ -33,15 +33,16 @@ pub(in crate::repository) fn check_references(
     // Another repository or a generator can define further objects.
     let is_open = |deployer: &&Arc<Deployer>| deployer.tool != Tool::Helm && deployer.extent != Extent::Whole;
     let open: HashSet<_> = deployers.iter().filter(is_open).map(|deployer| &deployer.site).collect();
-    let is_whole = installation.is_whole && !written.iter().any(|manifest| manifest.kind() == "ResourceSet");
+    let is_whole = installation.is_whole() && !written.iter().any(|manifest| manifest.kind() == "ResourceSet");
 
     let mut findings = Vec::new();
     for user in users.iter().filter(|user| !is_true(&user.value, &["spec", "suspend"])) {
         let Some(deployer) = user.deployers.iter().min_by_key(|deployer| deployer.doubt) else { continue };
         let is_described = deployer.tool == Tool::Flux || super::uses_own_source(user);
         let is_complete = is_whole && is_described && !open.contains(&deployer.site);
-        let absent =
-            references(user).into_iter().filter_map(|(field, it)| absence(user, &field, it, &known, is_complete));
+        let absent = references(user)
+            .into_iter()
+            .filter_map(|(field, it)| absence(user, &field, it, &known, installation, is_complete));
         for diagnostic in cycle(user, &known).into_iter().chain(absent) {
             // A review excuses the ones that the previous revision has too.
             let is_raised = reviews && diagnostic.severity == Severity::Note && !deployer.is_unreached();
@@ -61,6 +62,7 @@ fn absence(
     field: &str,
     [kind, namespace, name]: Reference,
     known: &Index,
+    installation: &Installation,
     is_complete: bool,
 ) -> Option<Diagnostic> {
     let is_variable = |text: &str| unknown::has_placeholder(text) || text.contains("${");
@@ -91,7 +93,13 @@ fn absence(
     let may_be_generated =
         of_kind().any(|it| unknown::has_placeholder(it.name()) && is_in_namespace(it) && !is_unreached(it));
     let severity = match similar {
-        _ if is_complete && !may_be_manual && !may_be_generated => Severity::Error,
+        _ if is_complete && !may_be_manual && !may_be_generated => {
+            if installation.may_be_scripted(kind, name) {
+                Severity::Warning
+            } else {
+                Severity::Error
+            }
+        }
         Some(_) => Severity::Warning,
         None => Severity::Note,
     };

@@ -23,8 +23,8 @@ const SERVER_SIDE_SINCE: (u32, u32) = (0, 18);
 pub(in crate::repository) struct Installation {
     /// The Flux objects of the Git work tree that are outside the checked paths.
     pub outside: Vec<Manifest>,
-    /// Whether the objects of the whole repository are known.
-    pub is_whole: bool,
+    /// The top of the repository, if all of its objects are known.
+    top: Option<PathBuf>,
     /// Whether it is so old that kubectl applies its objects, and gives them a default namespace.
     pub uses_kubectl: bool,
     /// The directories that the Kustomizations outside the checked paths apply.
@@ -39,9 +39,8 @@ impl Installation {
         let top = context.names.top(first.file());
         let is_checked = |path: &PathBuf| context.names.is_checked(path) && !context.excludes(path);
         let is_all_checked = top.as_ref().is_some_and(is_checked) && context.sources.exclude.is_empty();
-        let top = top.filter(|top| !is_all_checked && (top.join(".git").exists() || is_checked(top)));
-        let is_whole = is_all_checked || top.is_some();
-        let mut others = files::select(top.as_slice(), &[]).files;
+        let top = top.filter(|top| top.join(".git").exists() || is_checked(top));
+        let mut others = files::select(top.clone().filter(|_| !is_all_checked).as_slice(), &[]).files;
         others.retain(|file| !file.is_fragment && !is_checked(&file.path));
         let read = |file| file::manifests(file).into_iter().flatten().filter(is_flux).collect::<Vec<_>>();
         let outside: Vec<_> = parallel::map(&others, read).into_iter().flatten().collect();
@@ -54,7 +53,20 @@ impl Installation {
         let versions: Vec<_> = manifests.iter().copied().filter_map(installed_version).collect();
         let strictness = versions.iter().map(|version| *version >= STRICT_SINCE).collect();
         let uses_kubectl = versions.iter().any(|version| *version < SERVER_SIDE_SINCE);
-        Installation { outside, is_whole, uses_kubectl, applied, strictness }
+        Installation { outside, top, uses_kubectl, applied, strictness }
+    }
+
+    /// Returns whether the objects of the whole repository are known.
+    pub fn is_whole(&self) -> bool {
+        self.top.is_some()
+    }
+
+    /// Returns whether a template such as `app.yaml.tmpl` has a name and a kind, so that a script may apply that object.
+    pub fn may_be_scripted(&self, kind: &str, name: &str) -> bool {
+        let templates = self.top.iter().flat_map(|top| paths::expand(top, "**/*.{yaml,yml}.*"));
+        let lines = [format!("kind: {kind}"), format!("  name: {name}")];
+        let mut texts = templates.filter(|path| path.is_file()).flat_map(std::fs::read_to_string);
+        texts.any(|text| lines.iter().all(|wanted| text.lines().any(|line| line.trim_end() == wanted)))
     }
 
     /// Returns whether a Kustomization outside the checked paths applies a canonical file, and so may patch its objects.

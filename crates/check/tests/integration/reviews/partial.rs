@@ -122,3 +122,56 @@ fn a_path_that_starts_in_a_subdirectory_is_reported_unless_that_is_the_custom() 
         assert_eq!(severities(&report, "exists only in a subdirectory"), expected, "{report}");
     }
 }
+
+fn kustomization(name: &str, path: &str, rest: &str) -> String {
+    let spec = format!("{{path: {path}, sourceRef: {{kind: GitRepository, name: flux-system}}, {rest}}}");
+    format!(
+        "{{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, metadata: {{name: {name}, namespace: flux-system}}, spec: {spec}}}"
+    )
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_bootstrap_decides_what_is_deployed_in_its_whole_repository() {
+    for (name, expected) in [("flux-system", "warning"), ("example", "error")] {
+        let files = [("clusters/a/sync.yaml", &*kustomization(name, "clusters/a", "")), ("other/p.yaml", PATCH)];
+        assert_eq!(severities(&check(&files), "spec.selector: Required value"), [expected], "{name}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_script_may_apply_a_dependency_from_a_template() {
+    let apps = kustomization("apps", "apps", "dependsOn: [{name: secrets}]");
+    for (name, expected) in [("secrets", "warning"), ("other", "error")] {
+        let template = format!("kind: Kustomization\nmetadata:\n  name: {name}\n");
+        let report = check(&[("flux/a.yaml", &apps), ("apps/.keep", ""), ("setup/a.yaml.templ", &template)]);
+        assert_eq!(severities(&report, "is not in this repository"), [expected], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_url_of_a_source_can_come_from_a_variable() {
+    let source = "{apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {name: '${NAME}', namespace: flux-system}, spec: {url: '${URL}'}}";
+    let children =
+        ["tenant", "absent"].map(|path| kustomization(path, path, "").replace("name: flux-system", "name: tenant"));
+    for (repository, expected) in [("fleet", "error"), ("other", "note")] {
+        let variables =
+            format!("postBuild: {{substitute: {{NAME: tenant, URL: 'https://git.example/us/{repository}'}}}}");
+        let report = check(&[
+            (".git/config", "[remote \"origin\"]\nurl = https://git.example/us/fleet\n"),
+            ("flux/a.yaml", &kustomization("tenants", "tenants", &variables)),
+            ("tenants/a.yaml", &[source, &children[0], &children[1]].join("\n---\n")),
+            ("tenant/.keep", ""),
+        ]);
+        assert_eq!(severities(&report, r#"the path "absent""#), [expected], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_drops_labels_that_are_no_mapping() {
+    let report = check(&with_variables(&CONFIG_MAP.replace("{name", "{labels: 'a = b', name")));
+    assert_eq!(severities(&report, "labels"), ["warning"], "{report}");
+}

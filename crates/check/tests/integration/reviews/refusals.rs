@@ -233,3 +233,14 @@ fn a_chart_cannot_render_metadata_that_no_crd_allows() {
         assert_eq!(severities(&report, "no CRD allows"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_interval_of_flux_needs_one_of_four_units() {
+    for (interval, is_valid) in
+        [("1h30m", true), ("1.5s", true), ("500ms", true), ("1d", false), ("5", false), ("m", false)]
+    {
+        let report = review(&with_variables(CONFIG_MAP), &[("flux.yaml", &format!("{FLUX}  interval: '{interval}'"))]);
+        expect(&report, "spec.interval must be a duration", !is_valid);
+    }
+}
