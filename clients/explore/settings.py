@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -16,6 +16,7 @@ from pathlib import Path
 
 from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  # type: ignore[import-not-found]
 
+CLUSTER_ROLES = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
@@ -137,6 +138,17 @@ def reconcile(database: Json) -> None:
             send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}, "data": backup_settings}, tolerated=409)
         elif find(f"{CONFIG_MAPS}/backup"):
             send("DELETE", f"{CONFIG_MAPS}/backup")
+    if "adopts-secret" in BUGS and (secret := find(f"{SECRETS}/users")):
+        secret["metadata"]["ownerReferences"] = [owner] if data.get("replicas") == "2" else []
+        send("PUT", f"{SECRETS}/users", secret)
+    if "orphans" in BUGS:
+        metadata = {"name": f"{name}-kept", "ownerReferences": [] if data["replicas"] == "2" else [owner]}
+        send("POST", CONFIG_MAPS, {"metadata": metadata}, tolerated=409)
+        send("PUT", f"{CONFIG_MAPS}/{name}-kept", {"metadata": metadata})
+    if "leaks-role" in BUGS and data["replicas"] == "2":
+        send("POST", CLUSTER_ROLES, {"metadata": {"name": "peers-5f3a9c1e"}}, tolerated=409)
+    elif "leaks-role" in BUGS:
+        send("DELETE", f"{CLUSTER_ROLES}/peers-5f3a9c1e", tolerated=404)
     if "exports" in BUGS:
         export(database["spec"], owner)
     if "copies-if-changed" in BUGS:

@@ -767,6 +767,26 @@ def test_an_object_that_an_edit_adds_must_not_outlive_its_resource(work: Path) -
     expect(explore(work, 1, *arguments).stdout, "ConfigMap default/db-backup is left behind without any fault")
 
 
+def delete_after_edit(work: Path, code: int, bugs: str, *steps: str) -> str:
+    """Runs settings.py with one edit, which sets two replicas, and with a deletion after it."""
+    arguments = [with_switches(work), f"--operator=./settings.py {bugs}", "--oracle=history,deletion", "--edits=1", "--time=3m"]
+    result = explore(work, code, *arguments, *steps, "small.yaml")
+    return result.stdout + result.stderr
+
+
+def test_a_deletion_after_an_edit_must_keep_the_secret_of_a_user(work: Path) -> None:
+    (work / "users.yaml").write_text("{apiVersion: v1, kind: Secret, metadata: {name: users}, stringData: {a: swordfish}}")
+    expect(delete_after_edit(work, 1, "adopts-secret", f"{work}/users.yaml"), "Secret default/users is missing")
+
+
+def test_a_deletion_after_an_edit_may_have_omitted_work(work: Path) -> None:
+    expect(delete_after_edit(work, 2, "leaks-role"), "may have omitted work", "peers-5f3a9c1e is left behind")
+
+
+def test_a_deletion_after_an_edit_may_retain_an_earlier_object(work: Path) -> None:
+    expect(delete_after_edit(work, 0, "orphans"), "unlike in a new cluster: ConfigMap default/db-kept is left behind")
+
+
 def test_the_operator_must_not_delete_the_secret_of_a_user(work: Path) -> None:
     (work / "users.yaml").write_text("{apiVersion: v1, kind: Secret, metadata: {name: users}, stringData: {a: swordfish}}")
     setup = ["--setup=crd.yaml", f"--setup={work}/users.yaml"]

@@ -88,7 +88,8 @@ pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) 
 }
 
 /// Returns whether an object belongs to a custom resource that the steps remove, and has no reason to outlive it. It
-/// would have one if it held data, recorded the removal, or were in a Namespace that is retained.
+/// would have one if it held data, recorded the removal, or were in a Namespace that is retained. A generated edit may
+/// also ask to retain the objects that have existed without it.
 pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
     let words = |name: &str| format!("-{}-", name.replace(['.', ':'], "-"));
     let has_name = |old: &Object, name: &str| {
@@ -106,11 +107,17 @@ pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) 
             !old.has_content() && resources().any(|resource| belongs_to(&resource.id))
         })
     };
+    let predates_edit = |step: usize| {
+        let last = actions[..step].iter().rposition(|action| matches!(action.step, Step::Apply(_)));
+        let edit = last.filter(|index| !actions[*index].edits.is_empty());
+        edit.is_some_and(|index| states[index].objects.iter().any(|old| object.stands_for(&old.id)))
+    };
     let is_own_namespace = |id: &Id| {
         id.builtin_kind() == "Namespace" && id.name == object.namespace && !actions.iter().any(|it| it.declares(id))
     };
     let mut created = states.iter().skip(1).flat_map(|state| &state.created);
-    removals(actions).into_iter().any(is_child) && !created.any(|new| is_own_namespace(&new.id))
+    removals(actions).into_iter().any(|step| is_child(step) && !predates_edit(step))
+        && !created.any(|new| is_own_namespace(&new.id))
 }
 
 /// Returns whether an object refers to a resource `after` the step that deletes it: as its owner, in an annotation, or

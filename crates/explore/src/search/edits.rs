@@ -1,7 +1,7 @@
 //! Tries generated edits and their reverts, and records which fields they have covered.
 
 use super::follow_ups::{Addition, added_objects};
-use super::history::{Comparison, Failure, History, SAMPLES};
+use super::history::{Comparison, Failure, History, Judgement, SAMPLES};
 use crate::edit::{Edit, to_json};
 use crate::generate::{self, Candidate};
 use crate::recording::Recording;
@@ -280,27 +280,46 @@ impl History<'_> {
             return Ok(());
         }
         let run = self.run(&actions)?;
-        let (steps, symptom) = match run.symptoms.first() {
-            // The edit may have switched on a protection against deletion.
-            Some(symptom) if symptom.is_rejected_step() => return Ok(()),
-            Some(symptom) => (&actions[..run.checkpoints.len()], Some(symptom.clone())),
-            None => match self.compare(&actions, &run, SAMPLES)? {
-                Comparison::Compared { wrong, .. } => {
-                    // The edit may ask to retain the objects that have existed without it.
-                    let unedited = &run.checkpoints[edited.actions.len() - 1].objects;
-                    let may_be_retained = |symptom: &Symptom| match symptom {
-                        Symptom::Count { object, .. } => unedited.iter().any(|old| object.stands_for(&old.id)),
-                        _ => false,
-                    };
-                    (&actions[..], wrong.into_iter().find(|symptom| !may_be_retained(symptom)))
-                }
-                Comparison::Unproved(_) | Comparison::Impossible(_) => return Ok(()),
-            },
-        };
-        if symptom.map(|symptom| self.confirm(steps, &run, &symptom)).transpose()? == Some(true) {
-            self.cover(&case.candidate, Coverage::Finding);
+        let completed = run.checkpoints.len();
+        // The edit may have switched on a protection against deletion, which rejects the step.
+        if let Some(symptom) = run.symptoms.first().filter(|symptom| !symptom.is_rejected_step()) {
+            if self.confirm(&actions[..completed], &run, symptom)? {
+                self.cover(&case.candidate, Coverage::Finding);
+            }
+            return Ok(());
+        }
+        for step in edited.actions.len() + 1..completed {
+            if let Some(Judgement::Finding) = self.judge_step(case, &actions[..step], &run, true)? {
+                self.cover(&case.candidate, Coverage::Finding);
+                break;
+            }
         }
         Ok(())
+    }
+
+    /// Judges the last of some steps, which is an edit, its revert or a deletion after it. Unless `compares` is set, it
+    /// only reports losses of data and rejections, and returns nothing.
+    fn judge_step(
+        &self,
+        case: &Case,
+        actions: &[Action],
+        run: &Recording,
+        compares: bool,
+    ) -> Result<Option<Judgement>, Error> {
+        let baseline = reference::guide(&self.given.runs.read_recursive(), None).baseline;
+        self.search.note_destruction(actions, run, &baseline);
+        let mut unresolved = run.activities[actions.len()].unresolved.clone();
+        let mut comparison = compares.then(|| self.compare(actions, run, SAMPLES)).transpose()?;
+        // The operator has passed on a made-up value that the server does not accept. That tests nothing.
+        if let Some(Comparison::Impossible(failure)) = &mut comparison
+            && case.is_guess()
+            && failure.unresolved.iter().any(Rejection::is_invalid)
+        {
+            unresolved.retain(|request| !request.is_invalid());
+            failure.unresolved.retain(|request| !request.is_invalid());
+        }
+        self.search.note_rejections(actions, &unresolved, run.activities.get(actions.len() - 1));
+        comparison.map(|comparison| self.judge(actions, run, comparison)).transpose()
     }
 
     /// Judges a run that ends with an edit and its revert. Also returns how many of the two are right, in order.
@@ -323,39 +342,15 @@ impl History<'_> {
             inputs::has_effect(&actions[edit_step - 1], &run.checkpoints[edit_step - 1], &run.checkpoints[edit_step]);
         let mut coverage = if has_effect { Coverage::Applied } else { Coverage::NoEffect };
         let mut right_steps = 0;
-        let baseline = reference::guide(&self.given.runs.read_recursive(), None).baseline;
         for step in edit_step..completed {
-            let shared = run.activities.get(step - 1);
-            let mut unresolved = run.activities[step].unresolved.clone();
-            self.search.note_destruction(&actions[..step], run, &baseline);
             // The revert is compared with the states of the references, which costs no further run.
-            if step == edit_step && self.is_late() {
-                self.search.note_rejections(&actions[..step], &unresolved, shared);
-                return Ok((Coverage::Untried, 0));
-            }
-            let mut comparison = self.compare(&actions[..step], run, SAMPLES)?;
-            // The operator has passed on a made-up value that the server does not accept. That tests nothing.
-            if let Comparison::Impossible(failure) = &mut comparison
-                && case.is_guess()
-                && failure.unresolved.iter().any(Rejection::is_invalid)
-            {
-                unresolved.retain(|request| !request.is_invalid());
-                failure.unresolved.retain(|request| !request.is_invalid());
-            }
-            self.search.note_rejections(&actions[..step], &unresolved, shared);
-            match comparison {
-                Comparison::Compared { wrong, tolerated } => match wrong.first() {
-                    Some(symptom) if self.confirm(&actions[..step], run, symptom)? => {
-                        return Ok((Coverage::Finding, right_steps));
-                    }
-                    Some(_) => coverage = Coverage::Inconclusive,
-                    None => self.note_tolerated(&actions[..step], run, &tolerated),
-                },
-                Comparison::Unproved(symptom) => {
-                    self.search.note_unproved(&symptom, &format!("after `{}`", Sequence::describe(&actions[..step])));
-                    coverage = Coverage::Inconclusive;
-                }
-                Comparison::Impossible(Failure { symptoms, unresolved }) => {
+            let compares = step > edit_step || !self.is_late();
+            match self.judge_step(case, &actions[..step], run, compares)? {
+                None => return Ok((Coverage::Untried, 0)),
+                Some(Judgement::Right) => {}
+                Some(Judgement::Finding) => return Ok((Coverage::Finding, right_steps)),
+                Some(Judgement::Inconclusive) => coverage = Coverage::Inconclusive,
+                Some(Judgement::Impossible(Failure { symptoms, unresolved })) => {
                     match symptoms.first().filter(|it| !it.is_rejected_step()) {
                         Some(symptom) => {
                             let mut direct = actions[..edit_step - 1 - usize::from(!case.earlier.is_empty())].to_vec();
@@ -364,6 +359,7 @@ impl History<'_> {
                         }
                         // The revert must still repair what the edit has broken.
                         None => {
+                            let shared = run.activities.get(step - 1);
                             self.search.note_rejections(&inputs::fresh(&actions[..step]), &unresolved, shared);
                             coverage = Coverage::Inconclusive;
                         }

@@ -78,6 +78,16 @@ pub(super) enum Comparison {
     Impossible(Failure),
 }
 
+/// The result of a comparison that has been reported.
+pub(super) enum Judgement {
+    Right,
+    Finding,
+    /// A difference has not repeated, or proves nothing.
+    Inconclusive,
+    /// There is no new cluster to compare with.
+    Impossible(Failure),
+}
+
 impl<'a> History<'a> {
     /// Starts with the states that the references have already reached.
     pub fn new(search: &'a Search<'a>, given: &'a Reference) -> History<'a> {
@@ -136,28 +146,51 @@ impl<'a> History<'a> {
             let warn = |symptom: &Symptom, remark: &str| {
                 search.warn(format!("the same manifests lead to another state after `{steps}`, {remark}: {symptom}"));
             };
-            match self.compare(actions, &runs[0], if is_enabled { SAMPLES } else { 0 })? {
-                Comparison::Compared { wrong, tolerated } => match wrong.first() {
-                    Some(symptom) if !is_enabled => warn(symptom, "which --oracle history reports"),
-                    Some(symptom) if self.confirm(actions, &runs[0], symptom)? => return Ok(Some(actions.len())),
-                    None if !search.checks.oracles.is_empty() => self.note_tolerated(actions, &runs[0], &tolerated),
-                    _ => {}
-                },
-                Comparison::Unproved(symptom) if is_enabled => {
-                    search.note_unproved(&symptom, &format!("after `{steps}`"))
+            let comparison = self.compare(actions, &runs[0], if is_enabled { SAMPLES } else { 0 })?;
+            if !is_enabled {
+                match comparison {
+                    Comparison::Compared { wrong, tolerated } => match wrong.first() {
+                        Some(symptom) => warn(symptom, "which --oracle history reports"),
+                        None if search.checks.oracles.is_empty() => {}
+                        None => self.note_tolerated(actions, &runs[0], &tolerated),
+                    },
+                    Comparison::Unproved(symptom) => warn(&symptom, "and a new cluster stays unready"),
+                    Comparison::Impossible(_) => {}
                 }
-                Comparison::Unproved(symptom) => warn(&symptom, "and a new cluster stays unready"),
-                Comparison::Impossible(Failure { symptoms, .. }) if is_enabled => {
+                continue;
+            }
+            match self.judge(actions, &runs[0], comparison)? {
+                Judgement::Finding => return Ok(Some(actions.len())),
+                Judgement::Impossible(Failure { symptoms, .. }) => {
                     let cause = symptoms.first().map(|symptom| format!(": {symptom}")).unwrap_or_default();
                     let message = format!(
                         "the state after `{steps}` was not compared, because a new cluster fails with its manifests{cause}"
                     );
                     search.doubt(Some(Limit::MissingWork), message);
                 }
-                Comparison::Impossible(_) => {}
+                Judgement::Right | Judgement::Inconclusive => {}
             }
         }
         Ok(None)
+    }
+
+    /// Reports the finding, the doubts or the hints that follow from the comparison of a run after some steps.
+    pub fn judge(&self, actions: &[Action], run: &Recording, comparison: Comparison) -> Result<Judgement, Error> {
+        Ok(match comparison {
+            Comparison::Compared { wrong, tolerated } => match wrong.first() {
+                Some(symptom) if self.confirm(actions, run, symptom)? => Judgement::Finding,
+                Some(_) => Judgement::Inconclusive,
+                None => {
+                    self.note_tolerated(actions, run, &tolerated);
+                    Judgement::Right
+                }
+            },
+            Comparison::Unproved(symptom) => {
+                self.search.note_unproved(&symptom, &format!("after `{}`", Sequence::describe(actions)));
+                Judgement::Inconclusive
+            }
+            Comparison::Impossible(failure) => Judgement::Impossible(failure),
+        })
     }
 
     /// Returns at least `samples` new clusters with the last manifests of some steps, unless one fails.
