@@ -14,13 +14,10 @@ use std::sync::LazyLock;
 const PROBLEMS: [&str; 9] =
     ["degraded", "error", "errored", "fail", "failed", "failing", "failure", "invalid", "stalled"];
 /// The starts of the words in the names of the conditions and fields that report a problem if they are false.
-const GOALS: [&str; 6] = ["ready", "available", "reconciled", "synced", "succe", "complete"];
+const GOALS: [&str; 8] = ["ready", "available", "healthy", "accepted", "reconciled", "synced", "succe", "complete"];
 /// Parts of the names and values that show only that the operator has seen an object.
 const ATTEMPTS: [&str; 8] =
     ["observedgeneration", "progress", "reconciling", "pending", "paused", "suspended", "attempt", "retr"];
-
-/// The fields of a status that describe the last reconciliation. Others, such as `lastError`, may be history.
-const VERDICTS: [&str; 3] = [".status.conditions", ".status.error", ".status.errorMessage"];
 
 /// Matches a word of a name in camel case, snake case or capitals.
 static WORD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[A-Z]?[a-z]+|[A-Z]+\b").ok());
@@ -38,7 +35,7 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
     let mut reports = BTreeMap::<&Id, Vec<(Option<bool>, bool)>>::new();
     for state in states {
         for object in state.objects.iter().filter(|object| object.id.builtin_kind().is_empty()) {
-            let is_failing = strictness == Strictness::Strict && is_failing(&object.fields);
+            let is_failing = strictness == Strictness::Strict && is_failing(object);
             reports.entry(&object.id).or_default().push((readiness(&object.fields), is_failing));
         }
     }
@@ -133,9 +130,7 @@ pub(crate) fn of(actions: &[Action], run: &Recording) -> Evidence {
         has_reacted |= !activity.writes.is_empty();
         reported.extend(written(Change::Status));
         let mut objects = checkpoint.objects.iter();
-        if written(Change::Work).next().is_some()
-            || objects.any(|it| reported.contains(&it.id) && has_result(&it.fields))
-        {
+        if written(Change::Work).next().is_some() || objects.any(|it| reported.contains(&it.id) && has_result(it)) {
             evidence = Evidence::Claim;
         }
     }
@@ -146,8 +141,8 @@ pub(crate) fn of(actions: &[Action], run: &Recording) -> Evidence {
 pub(crate) fn problems(state: &Checkpoint) -> BTreeSet<(&Id, &str)> {
     let resources = state.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
     let problems = resources.flat_map(|object| {
-        let reported = status(&object.fields).filter(|(path, value)| signal(path, value) == Signal::Problem);
-        reported.map(|(path, _)| (&object.id, path.as_str()))
+        let reported = signals(object).filter(|(_, signal)| *signal == Signal::Problem);
+        reported.map(|(path, _)| (&object.id, path))
     });
     problems.collect()
 }
@@ -155,12 +150,12 @@ pub(crate) fn problems(state: &Checkpoint) -> BTreeSet<(&Id, &str)> {
 /// Returns the problems that may have stopped the operator in a new cluster. A resource that has become ready there has
 /// none, whatever else its status reports. In an existing cluster, its readiness could date from an earlier version.
 pub(crate) fn obstacles(fresh: &Checkpoint) -> BTreeSet<(&Id, &str)> {
-    let is_ready = |fields: &Fields| {
-        let reported = Readiness::field(fields).map(|(_, value)| Readiness::of(&value.to_string()));
-        reported == Some(Readiness::Ready) && !is_failing(fields)
+    let is_ready = |object: &Object| {
+        let reported = Readiness::field(&object.fields).map(|(_, value)| Readiness::of(&value.to_string()));
+        reported == Some(Readiness::Ready) && !is_failing(object)
     };
     let mut problems = problems(fresh);
-    problems.retain(|(id, _)| !fresh.objects.iter().any(|object| object.id == **id && is_ready(&object.fields)));
+    problems.retain(|(id, _)| !fresh.objects.iter().any(|object| object.id == **id && is_ready(object)));
     problems
 }
 
@@ -180,7 +175,7 @@ pub(crate) fn is_setback(difference: &Symptom) -> bool {
     let reports_readiness = Readiness::paths().any(|known| known == path);
     let is_problem = |value: &str| match reports_readiness {
         true => matches!(Readiness::of(value), Readiness::NotReady | Readiness::Paused),
-        false => is_within(&path, ".status.conditions") && signal(&path, &value.into()) == Signal::Problem,
+        false => is_within(&path, ".status.conditions") && signal(&path, &value.into(), "", false) == Signal::Problem,
     };
     let is_withdrawn = reports_readiness && actual.is_empty() && Readiness::of(expected) == Readiness::Ready;
     object.builtin_kind().is_empty() && (is_withdrawn || is_problem(actual) && !is_problem(expected))
@@ -203,38 +198,74 @@ fn readiness(fields: &Fields) -> Option<bool> {
 
 /// Returns whether the last reconciliation has failed. Unless a field proves readiness, a condition that reports a
 /// problem overrides a phase.
-fn is_failing(fields: &Fields) -> bool {
-    let mut verdicts = status(fields).filter(|(path, _)| VERDICTS.iter().any(|verdict| is_within(path, verdict)));
-    !has_result(fields) && verdicts.any(|(path, value)| signal(path, value) == Signal::Problem)
+fn is_failing(object: &Object) -> bool {
+    !has_result(object) && signals(object).any(|(path, signal)| signal == Signal::Problem && is_verdict(path))
+}
+
+/// Returns whether a field describes the last reconciliation: a condition, a phase, or a problem without a qualifier,
+/// such as `error` or `failureReason`. One with a qualifier, such as `lastError`, may be history.
+fn is_verdict(path: &str) -> bool {
+    let key = path.split('.').nth(2).unwrap_or_default();
+    let is_bare_problem = matches!(&Vec::from_iter(topic(key))[..], [word] if PROBLEMS.contains(&word.as_str()));
+    key == "conditions" || is_phase(path) || is_bare_problem
+}
+
+/// Returns whether a path is that of a phase at the top of a status. A nested one belongs to a member or a record.
+fn is_phase(path: &str) -> bool {
+    path.strip_prefix(".status.").is_some_and(|key| !key.contains('.') && names_phase(key))
 }
 
 /// Returns whether a status reports a result and no problem.
-fn has_result(fields: &Fields) -> bool {
-    if Readiness::PROOFS.iter().any(|path| fields.contains_key(*path)) {
-        return readiness(fields) == Some(true);
+fn has_result(object: &Object) -> bool {
+    if Readiness::PROOFS.iter().any(|path| object.fields.contains_key(*path)) {
+        return readiness(&object.fields) == Some(true);
     }
-    status(fields).map(|(path, value)| signal(path, value)).max() == Some(Signal::Result)
+    signals(object).map(|(_, signal)| signal).max() == Some(Signal::Result)
 }
 
-fn signal(path: &str, value: &Value) -> Signal {
+/// Returns the meaning of each field of a status, by its path.
+fn signals(object: &Object) -> impl Iterator<Item = (&str, Signal)> {
+    let fields = &object.fields;
+    let has_one_phase = Readiness::field(fields).is_none() && fields.keys().filter(|path| is_phase(path)).count() == 1;
+    status(fields).map(move |(path, value)| {
+        let reason = object.reasons.get(path).map_or("", String::as_str);
+        (path.as_str(), signal(path, value, reason, has_one_phase))
+    })
+}
+
+/// Decides what a field of a status reports. `reason` is that of a condition.
+///
+/// A phase such as `backupState` may be about a part that is idle, so only a failure counts there. It stands for the
+/// whole resource if that `has_one_phase`, and nothing else reports its readiness.
+fn signal(path: &str, value: &Value, reason: &str, has_one_phase: bool) -> Signal {
     let name = path.strip_prefix(".status").unwrap_or(path);
     let is_false = *value == false || value == "False";
     let is_empty = *value == 0 || matches!(value.as_str(), Some("" | Object::VOLATILE | "Unknown"));
-    let is_halted = matches!(Readiness::of(text(value)), Readiness::NotReady | Readiness::Paused);
+    let readiness = Readiness::of(text(value));
+    let is_halted = matches!(readiness, Readiness::NotReady | Readiness::Paused);
     let subjects = subjects(name, value);
     let names_problem = subjects.iter().any(|word| PROBLEMS.contains(&word.trim_end_matches('s')));
     let names_goal = subjects.iter().any(|word| GOALS.iter().any(|goal| word.starts_with(goal)));
     match name {
         _ if Readiness::PHASES.contains(&path) && is_halted => Signal::Problem,
+        _ if is_phase(path) && names_failure(text(value)) => Signal::Problem,
+        _ if is_phase(path) && has_one_phase && readiness == Readiness::NotReady => Signal::Problem,
         ".message" | ".reason" if mentions(text(value), &PROBLEMS) => Signal::Nothing,
         _ if is_empty => Signal::Nothing,
         // A count of failures can be part of a result.
         _ if names_problem && (is_false || value.is_number()) => Signal::Nothing,
-        _ if names_problem || (is_false && names_goal) => Signal::Problem,
+        _ if names_problem || (is_false && (names_goal || names_failure(reason))) => Signal::Problem,
         // A mere part of a name proves neither a problem nor a result.
         _ if mentions(name, &PROBLEMS) || mentions(name, &ATTEMPTS) => Signal::Nothing,
         _ => Signal::Result,
     }
+}
+
+/// Returns whether a phase or a reason names a failure, as `InstallFailed` does, and `NoError` does not.
+fn names_failure(text: &str) -> bool {
+    let text = text.replace('_', " ");
+    let mut asserted = words(&text).take_while(|word| !matches!(word.as_str(), "no" | "not" | "without"));
+    asserted.any(|word| PROBLEMS.contains(&word.trim_end_matches('s')))
 }
 
 /// Returns the words of a path within a status that name what its value is, in lowercase.
@@ -246,9 +277,13 @@ fn subjects(name: &str, value: &Value) -> Vec<String> {
     if let Some(condition) = name.strip_prefix(".conditions.") {
         return words(condition).collect();
     }
-    let is_subject = |word: &String| !matches!(word.trim_end_matches('s'), "message" | "msg" | "reason");
     let is_setting = |key: &str| *value == true && words(key).any(|word| word == "on");
-    name.split('.').filter(|key| !is_setting(key)).filter_map(|key| words(key).filter(is_subject).last()).collect()
+    name.split('.').filter(|key| !is_setting(key)).filter_map(|key| topic(key).last()).collect()
+}
+
+/// Returns the words of a key, without those that only say that it has a text.
+fn topic(key: &str) -> impl Iterator<Item = String> {
+    words(key).filter(|word| !matches!(word.trim_end_matches('s'), "message" | "msg" | "reason"))
 }
 
 /// Returns the words of a name, in lowercase.
@@ -374,6 +409,37 @@ mod tests {
     }
 
     #[test]
+    fn a_failure_is_recognized_by_a_compound_phase_or_a_reason() {
+        let unmet =
+            |name: &str, reason: &str| json!({"conditions": [{"type": name, "status": "False", "reason": reason}]});
+        for (status, expected) in [
+            (json!({"clusterState": "Failed"}), true),
+            (json!({"clusterState": "Creating"}), true),
+            (json!({"clusterState": "INSTALL_FAILED", "backupState": "Completed"}), true),
+            (json!({"failureReason": "CreateError"}), true),
+            (unmet("Healthy", ""), true),
+            (unmet("Accepted", "NoHost"), true),
+            (unmet("Deployed", "InstallFailed"), true),
+            (unmet("Valid", "InvalidSpec"), true),
+            (unmet("Degraded", "ErrorResolved"), false),
+            (unmet("Progressing", "NoErrors"), false),
+            (unmet("Paused", "NotPaused"), false),
+            (unmet("Switching", "FailoverComplete"), false),
+            (json!({"backupState": "Disabled"}), false),
+            (json!({"phase": "Running", "backupState": "Pending"}), false),
+            (json!({"clusterState": "Ready", "backupState": "Pending"}), false),
+            (json!({"backups": [{"state": "Failed"}]}), false),
+        ] {
+            let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "status": status});
+            let objects = vec![Rules::default().reduce(object).unwrap().into()];
+            let states = [Checkpoint { objects, ..Checkpoint::default() }];
+            assert_eq!(never_ready(&states, Strictness::Strict).len(), usize::from(expected), "{status}");
+            assert_eq!(obstacles(&states[0]).len(), usize::from(expected), "{status}");
+            assert!(never_ready(&states, Strictness::Lenient).is_empty(), "{status}");
+        }
+    }
+
+    #[test]
     fn a_setback_can_be_a_missing_or_an_extra_field() {
         for (field, actual, expected, is_worse) in [
             ("conditions.Ready", None, Some("True"), true),
@@ -442,7 +508,7 @@ mod tests {
             (conditions(&[("Progressing", "True"), ("Degraded", "False"), ("Synced", "Unknown")]), false),
         ] {
             let object = json!({"apiVersion": "a.io/v1", "metadata": {}, "spec": {"size": 1}, "status": status});
-            assert_eq!(has_result(&Rules::default().reduce(object).unwrap().fields), expected, "{status}");
+            assert_eq!(has_result(&Rules::default().reduce(object).unwrap()), expected, "{status}");
         }
     }
 }

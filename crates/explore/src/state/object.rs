@@ -28,6 +28,8 @@ pub(crate) struct Object {
     pub digests: BTreeMap<String, u64>,
     /// The message of each condition of a custom resource, by the condition's path. They are not compared or masked.
     pub messages: BTreeMap<String, String>,
+    /// The reason of each condition, in the same way.
+    pub reasons: BTreeMap<String, String>,
 }
 
 impl Object {

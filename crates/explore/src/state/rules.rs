@@ -135,7 +135,8 @@ impl Rules {
                 || ignores.iter().any(|ignore| ignore.covers_field(path))
         };
         let digests = digests(&value, &id, is_masked);
-        let messages = if kind.is_empty() { messages(&value) } else { BTreeMap::new() };
+        let [messages, reasons] = ["message", "reason"]
+            .map(|key| if kind.is_empty() { condition_texts(&value, key) } else { BTreeMap::new() });
         let exact = Exact::of(&id, text(&metadata["uid"]), &value);
         let lists = ordered_lists(&value, self.schemas.get(&(text(&value["apiVersion"]).to_owned(), id.kind.clone())));
         let generation = &metadata["generation"];
@@ -177,6 +178,7 @@ impl Rules {
             exact,
             digests,
             messages,
+            reasons,
             id,
         })
     }
@@ -204,9 +206,10 @@ fn implied_fields(object: &Value, generation: &Value, exact: &Exact) -> Vec<(Str
     exact.certificates().into_iter().chain(outdated).collect()
 }
 
-fn messages(object: &Value) -> BTreeMap<String, String> {
-    let conditions = items(&object["status"]["conditions"]).iter().filter(|it| !text(&it["message"]).is_empty());
-    conditions.map(|it| (format!(".status.conditions.{}", text(&it["type"])), text(&it["message"]).into())).collect()
+/// Returns one field of each condition that has it, by the condition's path.
+fn condition_texts(object: &Value, key: &str) -> BTreeMap<String, String> {
+    let conditions = items(&object["status"]["conditions"]).iter().filter(|it| !text(&it[key]).is_empty());
+    conditions.map(|it| (format!(".status.conditions.{}", text(&it["type"])), text(&it[key]).into())).collect()
 }
 
 /// Returns whether a client has written a part of a status or the node of a Pod, which are otherwise left to the cluster.
