@@ -138,6 +138,10 @@ def reconcile(database: Json) -> None:
             send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}, "data": backup_settings}, tolerated=409)
         elif find(f"{CONFIG_MAPS}/backup"):
             send("DELETE", f"{CONFIG_MAPS}/backup")
+    if "stores-backup" in BUGS and database["spec"]["backup"]["enabled"]:
+        send("POST", SECRETS, {"metadata": {"name": name}, "stringData": {"login": database["spec"]["backup"]["login"]}}, tolerated=409)
+    elif "stores-backup" in BUGS:
+        send("DELETE", f"{SECRETS}/{name}", tolerated=404)
     if "adopts-secret" in BUGS and (secret := find(f"{SECRETS}/users")):
         secret["metadata"]["ownerReferences"] = [owner] if data.get("replicas") == "2" else []
         send("PUT", f"{SECRETS}/users", secret)

@@ -322,6 +322,16 @@ def test_a_generated_edit_reveals_no_password_of_its_sample(work: Path) -> None:
         assert "Zq8kLm3vXw9" not in text, text
 
 
+def test_a_follow_up_edit_reveals_no_password_behind_a_switch(work: Path) -> None:
+    fields = "required: [enabled, login], properties: {enabled: {type: boolean}, login: {type: string}}"
+    crd = with_field(work, f"backup: {{type: object, {fields}}}")
+    (work / "db").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, backup: {enabled: false, login: Xk7pQ2vRw9LmTz4b}"))
+    output = explore(work, 1, crd, "--operator=./settings.py ignores-spec stores-backup", "--edits=2", f"{work}/db").stdout
+    expect(output, "spec.backup.login=")
+    for text in [output, *(path.read_text() for path in work.glob("[0-9]*.*"))]:
+        assert "Xk7pQ2vRw9LmTz" not in text, text[:5000]
+
+
 def test_a_generated_edit_of_a_list_repeats_no_item(work: Path) -> None:
     schema = "words: {type: array, items: {type: string}}"
     (work / "crd").write_text((HERE / "crd.yaml").read_text().replace("replicas: {type: integer}", schema))

@@ -21,5 +21,6 @@ pub(crate) use log::{LogWatch, ReconcilerError};
 pub(crate) use process::{Load, Process, has_lost_election, last_lines};
 pub(crate) use products::Products;
 pub(crate) use rejections::Rejection;
+pub(crate) use secrets::declared_credentials;
 pub(crate) use user::{StepError, User, delete, perform};
 pub(crate) use webhooks::{Calls, Certificate, Endpoint, Unserved, remove_ca_bundles};

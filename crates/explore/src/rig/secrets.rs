@@ -15,8 +15,22 @@ use std::sync::LazyLock;
 const DELIMITERS: &[char] = &['=', ':', '@', '/', ' ', '\t', '"', '\'', ',', ';', '&', '<', '>', '(', ')'];
 /// Parts of the lines that are likely to have a password.
 const SIGNS: [&str; 8] = ["@", "auth", "cred", "key", "pass", "pw", "secret", "token"];
-/// The ends of the keys under which a Secret has a password.
-const KEYS: [&str; 6] = ["pass", "passwd", "password", "pwd", "secret", "token"];
+/// The ends of the keys under which an object has a password, without separators.
+const KEYS: [&str; 13] = [
+    "accesskey",
+    "apikey",
+    "credential",
+    "licensekey",
+    "pass",
+    "passphrase",
+    "passwd",
+    "password",
+    "privatekey",
+    "pwd",
+    "secret",
+    "secretkey",
+    "token",
+];
 /// The length from which a value is masked. A shorter one occurs in names by coincidence.
 const SHORTEST: usize = 6;
 /// The lengths of the passwords that are sought within a value.
@@ -73,7 +87,7 @@ impl Credentials {
             if value.len() < SHORTEST || KEYS.contains(&value.as_str()) {
                 continue;
             }
-            if KEYS.iter().any(|end| key.to_lowercase().ends_with(end)) {
+            if names_credential(key) {
                 self.by_key.insert(value);
             } else if is_unlike_name(&value) {
                 self.by_appearance.insert(value);
@@ -91,6 +105,33 @@ impl Credentials {
         found.retain(|value| !declared.contains(value) || self.by_key.contains(value) && is_unlike_name(value));
         Passwords(found)
     }
+}
+
+/// Returns whether a key is named like a credential, or like several.
+fn names_credential(key: &str) -> bool {
+    let key = key.to_lowercase().replace(['-', '_'], "");
+    KEYS.iter().any(|end| key.ends_with(end) || key.strip_suffix('s').is_some_and(|singular| singular.ends_with(end)))
+}
+
+/// Returns the values in a manifest that their names show to be credentials, even before any Secret has them.
+pub(crate) fn declared_credentials(manifest: &Value) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    let mut pending = vec![(manifest, false)];
+    while let Some((value, is_named)) = pending.pop() {
+        match value {
+            Value::Object(fields) => pending.extend(fields.iter().map(|(key, inner)| {
+                // An environment variable has its name beside its value.
+                let name = if key == "value" { text(&value["name"]) } else { key };
+                // A number in a section about credentials is a setting, such as a length.
+                (inner, names_credential(name) || (is_named && !inner.is_number()))
+            })),
+            Value::Array(items) => pending.extend(items.iter().map(|item| (item, is_named))),
+            Value::String(text) if is_named || named_passwords(text).next().is_some() => _ = found.insert(text.clone()),
+            Value::Number(number) if is_named => _ = found.insert(number.to_string()),
+            _ => {}
+        }
+    }
+    found
 }
 
 /// Returns the keys of a Secret whose values are text, with those values.
@@ -144,6 +185,21 @@ mod tests {
             credentials.note(&secret);
             assert_eq!(["", name].map(|declared| credentials.found_in(&secrets, name, declared).mask(name)), expected);
         }
+    }
+
+    #[test]
+    fn a_name_shows_a_credential_in_a_manifest() {
+        let spec = serde_json::json!({
+            "backup": {"password": "a1", "api_key": "b1", "bucket": "x1", "pwd": 1234},
+            "tokens": ["c1"],
+            "credentials": {"admin": "d1", "length": 16},
+            "env": [{"name": "DB_PASSWORD", "value": "e1"}, {"name": "LEVEL", "value": "x2"}],
+            "urls": ["pg://app:f1@db", "pg://db:5432"],
+        });
+        assert_eq!(
+            Vec::from_iter(declared_credentials(&spec)),
+            ["1234", "a1", "b1", "c1", "d1", "e1", "pg://app:f1@db"]
+        );
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::generate::{self, Candidate};
 use crate::recording::Recording;
 use crate::reference;
 use crate::report::last_error;
-use crate::rig::Rejection;
+use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Id, Object, Symptom};
 use crate::verdict::edit_shortfall;
@@ -212,8 +212,11 @@ impl History<'_> {
     fn candidates(&self, manifest: &Manifest, earlier: &[Edit]) -> Option<Vec<Candidate>> {
         let actions = self.search.runner.setup.iter().chain(&self.given.sequence.actions);
         let schema = generate::schema(manifest, actions.flat_map(|action| &action.manifests))?;
-        let secrets = reference::secrets(&self.given.runs.read_recursive());
-        let is_confidential = |text: &str| !secrets.found_in(&text.into()).is_empty();
+        let declared = declared_credentials(&to_json(&manifest.object)["spec"]);
+        let secrets = self.secrets.lock();
+        // A Secret may have got the made-up word from an earlier edit.
+        let is_stored = |text: &str| secrets.found_in(&text.into()).iter().any(|value| value != generate::WORD);
+        let is_confidential = |text: &str| text != generate::WORD && (declared.contains(text) || is_stored(text));
         Some(generate::candidates(manifest, &schema, earlier, self.search.checks.seed, &is_confidential))
     }
 

@@ -31,6 +31,8 @@ pub(super) struct History<'a> {
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
     /// The differences that have a hint or a doubt.
     pub hinted: Mutex<BTreeSet<Symptom>>,
+    /// The values that the runs so far have put into Secrets.
+    pub secrets: Mutex<Redactor>,
 }
 
 /// The final states of new clusters that have taken the same steps.
@@ -100,7 +102,15 @@ impl<'a> History<'a> {
                 fresh.insert(inputs::key(actions), Arc::new(Mutex::new(known)));
             }
         }
-        History { search, given, deadline: search.half_time(), fresh: Mutex::new(fresh), hinted: Mutex::default() }
+        let secrets = Mutex::new(reference::secrets(&runs));
+        History {
+            search,
+            given,
+            deadline: search.half_time(),
+            fresh: Mutex::new(fresh),
+            hinted: Mutex::default(),
+            secrets,
+        }
     }
 
     pub fn is_late(&self) -> bool {
@@ -327,7 +337,9 @@ impl<'a> History<'a> {
 
     /// Runs some steps. Those that the user's own sequence starts with end as soon as their state is reached.
     pub fn run(&self, actions: &[Action]) -> Result<Recording, Error> {
-        self.search.runner.run(actions, Some(&self.given.guide_of_prefix(actions)), None)
+        let run = self.search.runner.run(actions, Some(&self.given.guide_of_prefix(actions)), None)?;
+        self.secrets.lock().include(&run.secrets);
+        Ok(run)
     }
 
     /// Returns whether the operator did its work as well as it does for the user's own steps.
