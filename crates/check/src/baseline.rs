@@ -1,6 +1,6 @@
 //! Separates the findings that a change introduces from those that the previous revision has too.
 
-use crate::finding::{Finding, Severity};
+use crate::finding::{Cause, Finding, Severity};
 use crate::inventory::pairing::Pairing;
 use crate::proof::Judgement;
 use crate::review::Review;
@@ -38,6 +38,8 @@ pub(crate) fn excuse_objects(
                 Severity::Error if is_old && may_hide => {
                     *judgement = Judgement { severity: Severity::Warning, reason: Some(REASON), ..*judgement };
                 }
+                // The edit itself is not applied.
+                Severity::Warning if is_edited && diagnostic.cause == Cause::FailedMerge => {}
                 Severity::Error | Severity::Warning if is_old => {
                     *judgement = Judgement { severity: Severity::Note, reason: Some(REASON), ..*judgement };
                 }

@@ -218,7 +218,15 @@ impl<'a> Run<'a> {
                 let verdict = self.store(ports.assign(object).as_ref().unwrap_or(object), None, request);
                 let clears_volume = self.is_review && new.at(&["spec", "volumeName"]).is_some();
                 upgrade::bind_claim(sandbox, object, new, clears_volume || request.method == Method::Replace);
-                self.previous.insert(identity, verdict.error().map_or(Ok(object), |error| Err(error.message.clone())));
+                let is_stored = || sandbox.resource(object).is_none_or(|it| sandbox.get(&it, object).is_some());
+                let previous = match verdict.error() {
+                    Some(error) => Err(error.message.clone()),
+                    None if self.is_review && unknown::contains_placeholder(object) && !is_stored() => {
+                        Err("no valid stand-in was found for one of its unknown values".to_owned())
+                    }
+                    None => Ok(object),
+                };
+                self.previous.insert(identity, previous);
             }
             // Previous objects can depend on a CRD or a class that only the current files contain.
             if matches!(stage, Stage::Crd | Stage::Cluster) {

@@ -2,6 +2,7 @@
 
 use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
+use crate::input::type_of;
 use crate::sandbox::{Mode, Sandbox, Verdict};
 use crate::upgrade;
 use apiserver::catalogue::Resource;
@@ -38,6 +39,15 @@ pub(crate) fn update(sandbox: &Sandbox, resource: &Resource, old: &Value, new: &
         verdict.diagnostics.push(Diagnostic::new(Severity::Warning, &field, message).caused_by(Cause::Update));
     }
     Some(verdict)
+}
+
+/// Returns an object of a built-in kind with the fields of a new version laid over it, as by a tool that does not own the old ones.
+pub(crate) fn overlay(old: &Value, new: &Value) -> Option<Value> {
+    let (group, version, kind) = type_of(new);
+    let resource = kinds::resources().find(|resource| resource.kind == kind && resource.group == group)?;
+    let (_, version) = kinds::find(group, version, resource.plural)?;
+    let [old, new] = [old.as_object()?, new.as_object()?];
+    merge_as_kubectl([new, new, old], version.definition()?).ok().map(Value::Object)
 }
 
 /// Returns the error of a failed merge. Its message quotes whole lists, which can have passwords.

@@ -21,6 +21,16 @@ const LENGTH: usize = OPENING.len() + DIGITS + CLOSING.len();
 const NOTE: &str = "not checked, because the value is unknown";
 /// Decoding reports few errors at a time, so an object can need many attempts.
 const MAX_ATTEMPTS: usize = 32;
+/// Two texts of each format that a required field commonly has. The last two formats are JSON, and JSON in base64.
+const EXAMPLES: [[&str; 2]; 7] = [
+    ["192.0.2.1", "192.0.2.2"],
+    ["192.0.2.0/24", "198.51.100.0/24"],
+    ["/a", "/b"],
+    ["0 0 * * *", "0 1 * * *"],
+    ["https://a.example", "https://b.example"],
+    ["{}", "{ }"],
+    ["e30=", "eyB9"],
+];
 
 /// The placeholders of one object.
 #[derive(Clone, Debug, Default)]
@@ -140,17 +150,29 @@ pub(crate) fn validate(
     let (mut attempt, mut verdict) = (object.clone(), submit(object, mode));
     for _ in 0..MAX_ATTEMPTS {
         let faults = faults(&verdict, object, &fields);
-        let rejected = fields.iter_mut().filter(|field| faults.iter().any(|path| path.starts_with(&field.path)));
-        if rejected.map(Field::advance).filter(|has_advanced| *has_advanced).count() == 0 {
+        let advance = |field: &mut Field| {
+            faults.iter().find(|(path, _)| field.is_rejected_at(path)).is_some_and(|(_, error)| field.advance(error))
+        };
+        if fields.iter_mut().map(advance).filter(|has_advanced| *has_advanced).count() == 0 {
             break;
         }
         attempt = object.clone();
         fields.iter().for_each(|field| field.apply(&mut attempt));
         verdict = submit(&attempt, mode);
     }
+    // Two unknown values of one field can have got the same stand-in.
+    for field in fields.iter().filter(|field| changed.iter().any(|it| it.path == field.path)).collect::<Vec<_>>() {
+        let is_fixed = field.others().into_iter().any(|other| {
+            let mut probe = attempt.clone();
+            field.set(&mut probe, Some(other));
+            let found = submit(&probe, Mode::DryRun).diagnostics;
+            found.iter().any(|it| matches!(it.cause, Cause::RejectedUpdate | Cause::Recreated))
+        });
+        changed.iter_mut().filter(|it| it.path == field.path).for_each(|it| it.matters |= is_fixed);
+    }
     // Text that few formats allow reveals the other fields whose value matters.
     rewrite(&mut attempt, &mut |text| has_placeholder(text).then(|| format!("${{{text}}}").into()));
-    for path in faults(&submit(&attempt, Mode::DryRun), object, &fields) {
+    for (path, _) in faults(&submit(&attempt, Mode::DryRun), object, &fields) {
         fields.iter_mut().filter(|field| field.path == path).for_each(|field| field.matters = true);
     }
     verdict.diagnostics.retain(|diagnostic| {
@@ -183,10 +205,10 @@ pub(crate) fn is_follow_up(error: &Diagnostic) -> bool {
     error.message.contains("some validation rules were not checked")
 }
 
-/// Returns the paths of the rejected fields.
-fn faults(verdict: &Verdict, object: &Value, fields: &[Field]) -> Vec<Vec<String>> {
+/// Returns the paths of the rejected fields, with the messages.
+fn faults(verdict: &Verdict, object: &Value, fields: &[Field]) -> Vec<(Vec<String>, String)> {
     let errors = verdict.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error);
-    errors.map(|error| subject(error, object, fields)).collect()
+    errors.map(|error| (subject(error, object, fields), error.message.clone())).collect()
 }
 
 /// Returns the path of a diagnostic's field. An error of `oneOf` or `anyOf` has it only in the message. If the server has copied
@@ -232,6 +254,10 @@ enum StandIn {
     Number,
     Boolean,
     Absent,
+    /// The first of the values that the server has listed.
+    Supported,
+    /// The first text of an item of [`EXAMPLES`].
+    Example(usize),
 }
 
 /// A field whose value or key is unknown.
@@ -241,6 +267,8 @@ struct Field {
     /// The value with the placeholder, or else the key.
     text: String,
     stand_in: StandIn,
+    /// The values that the server has listed for it.
+    supported: Vec<String>,
     /// Whether validation depends on the value.
     matters: bool,
 }
@@ -251,37 +279,76 @@ impl Field {
         Vec::from_iter(self.path.iter().map(String::as_str).filter(|step| step.parse::<usize>().is_err())).join(".")
     }
 
-    /// Selects the next stand-in, and returns whether there was one.
-    fn advance(&mut self) -> bool {
+    /// Returns whether the rejection of a path may be about it. That of an item often names only its list.
+    fn is_rejected_at(&self, path: &[String]) -> bool {
+        self.shared_steps(path) == self.path.len()
+            || self.path.split_last().is_some_and(|(last, list)| list == path && last.parse::<usize>().is_ok())
+    }
+
+    /// Returns the number of first steps that a path has in common with its own. The server moves a Secret's `stringData`
+    /// to `data`.
+    fn shared_steps(&self, path: &[String]) -> usize {
+        path.iter().zip(&self.path).take_while(|(a, b)| a == b || *a == "data" && *b == "stringData").count()
+    }
+
+    /// Selects the next stand-in after an error, and returns whether there was one.
+    fn advance(&mut self, error: &str) -> bool {
         self.matters = true;
+        if let Some((_, listed)) = error.split_once("supported values: ") {
+            self.supported = listed.split('"').skip(1).step_by(2).map(str::to_owned).collect();
+        }
         self.stand_in = match self.stand_in {
             _ if self.name == "metadata.name" => return false,
             StandIn::Placeholder => StandIn::Number,
             StandIn::Number => StandIn::Boolean,
             StandIn::Boolean => StandIn::Absent,
-            StandIn::Absent => return false,
+            StandIn::Absent if !self.supported.is_empty() => StandIn::Supported,
+            StandIn::Absent => StandIn::Example(0),
+            StandIn::Example(index) if index + 1 < EXAMPLES.len() => StandIn::Example(index + 1),
+            StandIn::Supported | StandIn::Example(_) => return false,
         };
         true
     }
 
+    /// Returns other values than its stand-in that the server may accept.
+    fn others(&self) -> Vec<Value> {
+        match self.stand_in {
+            StandIn::Number => vec![Value::Int(2), "500m".into()],
+            StandIn::Boolean => vec![Value::Bool(false)],
+            StandIn::Example(index) => vec![EXAMPLES[index][1].into()],
+            StandIn::Absent | StandIn::Supported => self.supported.iter().map(|text| text.as_str().into()).collect(),
+            StandIn::Placeholder => Vec::new(),
+        }
+    }
+
     fn apply(&self, object: &mut Value) {
+        let value = match self.stand_in {
+            StandIn::Placeholder => return,
+            StandIn::Number => Some(Value::Int(1)),
+            StandIn::Boolean => Some(Value::Bool(true)),
+            StandIn::Absent => None,
+            StandIn::Supported => self.supported.first().map(|text| text.as_str().into()),
+            StandIn::Example(index) => Some(EXAMPLES[index][0].into()),
+        };
+        self.set(object, value);
+    }
+
+    /// Gives it a value in an object, or removes it.
+    fn set(&self, object: &mut Value, value: Option<Value>) {
         let Some((last, parents)) = self.path.split_last() else { return };
         let Some(parent) = parents.iter().try_fold(object, |value, step| child(value, step)) else { return };
-        let value = match (self.stand_in, parent.as_object_mut()) {
-            (StandIn::Number, _) => Value::Int(1),
-            (StandIn::Boolean, _) => Value::Bool(true),
-            (StandIn::Absent, Some(fields)) => return drop(fields.remove(last)),
+        match (value, parent.as_object_mut()) {
+            (Some(value), Some(fields)) => drop(fields.insert(last.as_str(), value)),
+            (None, Some(fields)) => drop(fields.remove(last)),
+            (Some(value), None) => child(parent, last).into_iter().for_each(|item| *item = value.clone()),
             // Removing a list item would change the paths of the others.
-            (StandIn::Placeholder | StandIn::Absent, _) => return,
-        };
-        child(parent, last).into_iter().for_each(|field| *field = value.clone());
+            (None, None) => {}
+        }
     }
 
     /// Returns whether a diagnostic is about this field, or is an error of a nearby field that mentions it.
     fn may_cause(&self, path: &[String], diagnostic: &Diagnostic) -> bool {
-        // The server moves a Secret's `stringData` to `data`.
-        let is_same = |(a, b): &(&String, &String)| a == b || *a == "data" && *b == "stringData";
-        let shared = path.iter().zip(&self.path).take_while(is_same).count();
+        let shared = self.shared_steps(path);
         if shared == self.path.len() {
             return true;
         }
@@ -314,6 +381,7 @@ fn collect(value: &Value, path: &mut Vec<String>, name: &str, out: &mut Vec<Fiel
             path: path.clone(),
             name: name.to_owned(),
             stand_in: StandIn::Placeholder,
+            supported: Vec::new(),
             matters: false,
         });
     }

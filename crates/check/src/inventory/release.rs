@@ -1,7 +1,7 @@
 //! The identity of a Helm release, and the changes that upgrade or uninstall it.
 
 use super::hook::is_helm_hook;
-use super::{Deployer, Entry, Packaging, Tool, has_keep_policy};
+use super::{Deployer, Entry, Packaging, Tool, has_argo_option, has_keep_policy};
 use crate::input::type_of;
 use crate::repository::fields::{given, text};
 use object::Value;
@@ -31,9 +31,12 @@ impl Entry<'_> {
         self.deployer.is_release() || self.helm_output().is_some()
     }
 
-    /// Returns whether its deployer prunes only after it has applied all other objects. Argo CD prunes first.
+    /// Returns whether its deployer prunes only after it has applied all other objects. Argo CD prunes first by default.
     pub fn is_pruned_last(&self) -> bool {
-        self.deployer.tool == Tool::Flux || self.is_applied_by_helm()
+        let Entry { manifest, deployer, .. } = *self;
+        let is_delayed =
+            deployer.has_sync_option("PruneLast=true") || has_argo_option(&manifest.value, "PruneLast=true");
+        deployer.tool == Tool::Flux || self.is_applied_by_helm() || deployer.tool == Tool::Argo && is_delayed
     }
 
     /// Returns whether Helm records it in the manifest of its release.

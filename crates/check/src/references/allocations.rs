@@ -40,17 +40,24 @@ pub(super) fn conflicts(members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> 
     found
 }
 
-/// Returns a warning for each allocation that a Service takes from a `deleted` one, which their deployer prunes too late.
-pub(super) fn held_by(deleted: &Entry, members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {
-    if deleted.manifest.kind() != "Service" || !deleted.is_pruned_last() {
+/// Returns a warning for each allocation that a Service takes from a `removed` one, which stays in the cluster or which their
+/// deployer prunes too late.
+pub(super) fn held_by(removed: &Entry, is_deleted: bool, members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {
+    if removed.manifest.kind() != "Service" || removed.deployer.is_unreached() {
         return Vec::new();
     }
-    let held = Vec::from_iter(allocations(&deleted.manifest.value).map(|(_, allocated)| allocated));
-    let is_sibling = |entry: &Entry| entry.manifest.kind() == "Service" && entry.deployer.name == deleted.deployer.name;
+    let held = Vec::from_iter(allocations(&removed.manifest.value).map(|(_, allocated)| allocated));
+    let is_too_early = |entry: &Entry| {
+        let Entry { manifest, deployer, .. } = *entry;
+        let precedes =
+            removed.is_pruned_last() || deployer.turn(manifest, true) < deployer.turn(removed.manifest, true);
+        let is_other = manifest.kind() == "Service" && name(manifest) != name(removed.manifest);
+        is_other && (!is_deleted || deployer.name == removed.deployer.name && precedes)
+    };
     let mut found = Vec::new();
-    for (position, entry) in members.iter().filter(|(_, entry)| is_sibling(entry)) {
+    for (position, entry) in members.iter().filter(|(_, entry)| is_too_early(entry)) {
         for (field, allocated) in allocations(&entry.manifest.value).filter(|(_, allocated)| held.contains(allocated)) {
-            let owner = deleted.manifest.qualified_name();
+            let owner = removed.manifest.qualified_name();
             let message =
                 format!("{field}: {allocated} is still allocated to {owner}; delete that in an earlier change");
             found.push((*position, Diagnostic::new(Severity::Warning, &field, message).caused_by(Cause::Update)));

@@ -22,6 +22,8 @@ pub(crate) struct Change<'a> {
     pub pairing: &'a Pairing<'a>,
     /// The previous entries that are deleted for good, with their current sites.
     pub deleted: &'a [(&'a Site, Entry<'a>)],
+    /// Those that are no longer applied, but stay in the cluster.
+    pub orphaned: &'a [(&'a Site, Entry<'a>)],
 }
 
 impl<'a> Change<'a> {

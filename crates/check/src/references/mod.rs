@@ -36,7 +36,6 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
     for (position, entry) in revision.entries.iter().enumerate().filter(|(_, entry)| !entry.deployer.is_unreached()) {
         sites.entry(&entry.deployer.site).or_default().push((position, *entry));
     }
-    let deleted = change.as_ref().map_or(&[][..], |change| change.deleted);
     let history = change.map(|change| History::new(change, revision, settings));
     let mut found = Vec::new();
     let mut by_site = Objects::by_site(revision, |deployer| &deployer.site);
@@ -83,8 +82,10 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
             }
         }
         found.extend(allocations::conflicts(&members).into_iter().filter(|_| site.is_cluster));
-        let deleted = deleted.iter().filter(|(own, _)| *own == site);
-        found.extend(deleted.flat_map(|(_, old)| allocations::held_by(old, &members)));
+        for (removed, is_deleted) in change.iter().flat_map(|it| [(it.deleted, true), (it.orphaned, false)]) {
+            let own = removed.iter().filter(|(own, _)| *own == site);
+            found.extend(own.flat_map(|(_, old)| allocations::held_by(old, is_deleted, &members)));
+        }
     }
     found
 }

@@ -457,7 +457,7 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     let first = selection.kustomizations.first().map(name).or_else(|| Some(deployer()?.file().to_owned()));
     context.first_kustomization = first.or_else(|| selection.charts.first().map(name)).unwrap_or_default();
     context.own_url = flux::own_url(&written, &context.names);
-    context.tracks_digests = context.follows_all() && flux::tracks_digests(selection, &written);
+    context.tracks_digests = context.follows_all() && flux::tracks_digests(&written, &context.names);
     context.custom_types = helm::custom_types(&written);
     let files = selection.files.iter().zip(parsed).map(|(file, content)| Written::new(file, content));
     roots::follow(context, selection, &files.collect::<Vec<_>>(), build)

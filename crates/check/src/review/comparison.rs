@@ -230,6 +230,8 @@ impl<'a> Comparison<'a, '_> {
                 Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
                 Fate::Orphaned => {
                     self.record(entry, site, Action::Orphan, Vec::new(), None);
+                    let is_reported = review.settings.reviews && !is_accepted(review.settings, manifest, site);
+                    self.effects.orphaned.extend(is_reported.then_some((site, *entry)));
                     continue;
                 }
                 // The deployer that could not be built has been reported.

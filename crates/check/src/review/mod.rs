@@ -148,6 +148,8 @@ pub(crate) struct Effects<'a> {
     pub findings: Vec<Finding>,
     /// The previous entries that are deleted for good, with their current sites. Accepted deletions are left out.
     pub deleted: Vec<(&'a Site, Entry<'a>)>,
+    /// Like `deleted`, for those that a review finds to be left in the cluster.
+    pub orphaned: Vec<(&'a Site, Entry<'a>)>,
     /// The findings about each lost or uncompared object, by its cluster and its name.
     pub warnings: HashMap<(String, String), Vec<Finding>>,
 }

@@ -5,6 +5,7 @@ use crate::input::type_of;
 use crate::inventory::pairing::Pairing;
 use crate::inventory::servers::{Server, defined_type};
 use crate::inventory::{Deployer, Entry, Method, Request, Tool, Update};
+use crate::three_way;
 use object::Value;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -14,6 +15,8 @@ use std::sync::Arc;
 pub(super) struct Variation<'a> {
     /// The objects that replace those at some positions of the context.
     pub context: HashMap<usize, &'a Value>,
+    /// The objects that replace some members.
+    pub members: HashMap<usize, Value>,
     /// The objects that the cluster still has, although the change removes them.
     pub remaining: Vec<&'a Value>,
     /// The method that replaces that of each request.
@@ -69,7 +72,7 @@ impl<'a> Alternative<'a> {
 pub(super) struct Reviewed<'a> {
     pub entries: &'a [Entry<'a>],
     pub requests: &'a [Request],
-    pub previous: Vec<Option<&'a Value>>,
+    pub previous: Vec<Option<&'a Entry<'a>>>,
     pub old_deployers: &'a [Arc<Deployer>],
     pub pairing: &'a Pairing<'a>,
     /// The previous entries that affect other objects, and that the change removes.
@@ -83,6 +86,7 @@ impl<'a> Reviewed<'a> {
         alternatives.extend(self.with_previous_rules(server));
         alternatives.extend(self.with_server_side_helm(server));
         alternatives.push(self.with_replacing_helm(server));
+        alternatives.push(self.with_foreign_fields(server));
         alternatives.retain(|alternative| !alternative.server.members.is_empty());
         alternatives
     }
@@ -96,7 +100,7 @@ impl<'a> Reviewed<'a> {
         let mut context = HashMap::new();
         for &position in server.context.iter().filter(|it| self.requests[**it].update == Update::Skip) {
             let new = self.value(position);
-            let old = self.previous[position].filter(|old| defined_type(old).is_some());
+            let old = self.old_value(position).filter(|old| defined_type(old).is_some());
             let outdated = old.filter(|old| old.get("spec") != new.get("spec") && !is_updated(new));
             context.extend(outdated.map(|old| (position, old)));
         }
@@ -122,7 +126,7 @@ impl<'a> Reviewed<'a> {
         for &position in &server.context {
             let (deployer, new) = (self.entries[position].deployer, self.value(position));
             if let Some(old) =
-                self.previous[position].filter(|old| deployer.tool == Tool::Flux && is_rule(new) && *old != new)
+                self.old_value(position).filter(|old| deployer.tool == Tool::Flux && is_rule(new) && *old != new)
             {
                 variations.entry(&deployer.name).or_default().context.insert(position, old);
             }
@@ -197,6 +201,27 @@ impl<'a> Reviewed<'a> {
         }
     }
 
+    /// Returns the server for the objects that move to another tool, which does not remove the fields of the previous one.
+    fn with_foreign_fields(&self, server: &Server<'a>) -> Alternative<'a> {
+        let merge = |position: &usize| {
+            let (old, new) = (self.previous[*position]?, self.entries[*position]);
+            let tools = [old.deployer.tool, new.deployer.tool];
+            let is_merged = tools[0] != tools[1]
+                && !tools.contains(&Tool::User)
+                && self.requests[*position].method != Method::Replace
+                && old.manifest.value != new.manifest.value;
+            is_merged.then(|| Some((*position, three_way::overlay(&old.manifest.value, &new.manifest.value)?)))?
+        };
+        let members: HashMap<usize, Value> = server.members.iter().filter_map(merge).collect();
+        Alternative {
+            server: part(server, |position| members.contains_key(position)),
+            variation: Variation { members, ..Variation::default() },
+            condition: "the fields of its previous deployer remain, so make this edit before the move".to_owned(),
+            is_certain: false,
+            adds_only_rejections: true,
+        }
+    }
+
     /// Returns whether the request for an entry is a create or a patch that is sent in an upgrade too.
     fn is_patched(&self, position: usize) -> bool {
         let (Entry { manifest, deployer, .. }, request) = (self.entries[position], self.requests[position]);
@@ -205,7 +230,11 @@ impl<'a> Reviewed<'a> {
 
     /// Returns a server with only the selected members that are new or edited.
     fn changed_part(&self, server: &Server<'a>, is_selected: impl Fn(usize) -> bool) -> Server<'a> {
-        part(server, |it| self.previous[*it] != Some(self.value(*it)) && is_selected(*it))
+        part(server, |it| self.old_value(*it) != Some(self.value(*it)) && is_selected(*it))
+    }
+
+    fn old_value(&self, position: usize) -> Option<&'a Value> {
+        self.previous[position].map(|old| &old.manifest.value)
     }
 
     fn value(&self, position: usize) -> &'a Value {

@@ -100,7 +100,7 @@ impl Check<'_> {
         let responses = self.send(entries, old.entries, &pairing.previous, pairing, &Edits::default(), runner)?;
         let renderings = &Renderings::new(old, new, pairing, namespace);
         let review = Review { old, new, pairing, updates: responses.updates(), renderings, ..*whole };
-        let change = Change { old, pairing, deleted: &[] };
+        let change = Change { old, pairing, deleted: &[], orphaned: &[] };
         let mut judged = self.judge(Revision { entries, ..new }, responses, Some(change));
         for (position, (diagnostics, entry)) in judged.iter_mut().zip(entries).enumerate() {
             if change.previous(position).is_some_and(|before| before.manifest.value == entry.manifest.value) {

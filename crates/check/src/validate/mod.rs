@@ -198,7 +198,8 @@ impl<'a> Check<'a> {
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
         effects.take_uncompared(&mut findings, settings);
-        let change = self.previous.map(|_| references::Change { old, pairing: &pairing, deleted: &effects.deleted });
+        let (deleted, orphaned) = (&effects.deleted, &effects.orphaned);
+        let change = self.previous.map(|_| references::Change { old, pairing: &pairing, deleted, orphaned });
         let mut judged = self.judge(new, responses, change);
 
         let mut old_unchecked = HashSet::new();
@@ -331,7 +332,7 @@ impl<'a> Check<'a> {
         let mut servers = planner.plan();
         let mut alternatives = Vec::from_iter(planner.plan_narrower().into_iter().map(Alternative::narrower));
         if let Some(Subject { deployers: old_deployers, .. }) = self.previous.filter(|_| settings.reviews) {
-            let previous = pairs.iter().map(|pair| pair.map(|before| &old[before].manifest.value)).collect();
+            let previous = pairs.iter().map(|pair| pair.map(|before| &old[before])).collect();
             let paired: HashSet<&usize> = pairs.iter().flatten().collect();
             let removed =
                 old.iter().enumerate().filter(|(position, _)| !paired.contains(position)).map(|(_, entry)| entry);
@@ -348,8 +349,10 @@ impl<'a> Check<'a> {
             let old = stored.chain(&server.members).filter_map(|position| previous[*position]);
             // The server stores objects in order, so a conflict with a remaining one is the fault of the member.
             let remaining = variation.remaining.iter().map(|object| (*object, Request::default()));
+            let members =
+                server.members.iter().map(|it| (variation.members.get(it).unwrap_or(value(it)), request(*it)));
             let job = Job {
-                objects: remaining.chain(server.members.iter().map(|it| (value(it), request(*it)))).collect(),
+                objects: remaining.chain(members).collect(),
                 context: context.chain(supplied.iter().copied()).collect(),
                 old: removed_crds.iter().copied().chain(old).collect(),
                 templates: &self.sources.templates,

@@ -1,7 +1,7 @@
 //! The variables of Argo CD's build environment.
 
 use super::Source;
-use crate::repository::fields::{is_true, text};
+use crate::repository::fields::{is_true, scalar, text};
 use crate::unknown;
 use object::Value;
 
@@ -24,6 +24,10 @@ impl Source<'_> {
             match name {
                 "ARGOCD_APP_NAME" => expanded + self.application.value.name() + rest,
                 "ARGOCD_APP_NAMESPACE" => expanded + namespace + rest,
+                "ARGOCD_APP_PROJECT_NAME" => expanded + text(&self.application.value, &["spec", "project"]) + rest,
+                "ARGOCD_APP_SOURCE_PATH" => expanded + text(self.value, &["path"]) + rest,
+                "ARGOCD_APP_SOURCE_REPO_URL" => expanded + text(self.value, &["repoURL"]) + rest,
+                "ARGOCD_APP_SOURCE_TARGET_REVISION" => expanded + &scalar(self.value, &["targetRevision"]) + rest,
                 _ if PREFIXES.iter().any(|prefix| name.starts_with(prefix)) => format!("{expanded}${{{name}}}{rest}"),
                 _ => format!("{expanded}${part}"),
             }

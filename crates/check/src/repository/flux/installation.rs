@@ -7,7 +7,7 @@ use crate::input::files::Selection;
 use crate::input::{Manifest, file, files, is_crd};
 use crate::parallel;
 use crate::repository::fields::text;
-use crate::repository::{Context, paths};
+use crate::repository::{Context, Names, paths};
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
@@ -106,11 +106,12 @@ pub(in crate::repository) fn applies_releases<'a>(
 
 /// Returns whether a repository has OCI sources, and no file turns off the tracking of their digests. Releases are rendered
 /// before the patches of Flux's own objects are built, so this reads the files as text.
-pub(in crate::repository) fn tracks_digests(selection: &Selection, written: &[&Manifest]) -> bool {
-    let paths = selection.files.iter().map(|file| &file.path).chain(&selection.kustomizations);
-    let mut texts = paths.filter(|path| path.is_file()).flat_map(std::fs::read_to_string);
-    written.iter().any(|manifest| manifest.kind() == "OCIRepository")
-        && !texts.any(|text| text.contains("DisableChartDigestTracking=true"))
+pub(in crate::repository) fn tracks_digests(written: &[&Manifest], names: &Names) -> bool {
+    let Some(source) = written.iter().find(|manifest| manifest.kind() == "OCIRepository") else { return false };
+    let Selection { files, kustomizations, .. } = files::select(names.top(source.file()).as_slice(), &[]);
+    let paths = files.iter().map(|file| &file.path).chain(&kustomizations).filter(|path| path.is_file());
+    let has_gate = |line: &str| line.split('#').take(1).any(|code| code.contains("DisableChartDigestTracking=true"));
+    !paths.flat_map(std::fs::read_to_string).any(|text| text.lines().any(has_gate))
 }
 
 /// Returns the last value that some objects give to a feature gate.

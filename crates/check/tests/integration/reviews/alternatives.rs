@@ -120,3 +120,31 @@ fn a_renamed_object_meets_its_predecessor_unless_that_is_pruned_first() {
         }
     }
 }
+
+#[test]
+fn a_service_holds_its_node_port_until_argo_cd_prunes_it() {
+    let service = "{apiVersion: v1, kind: Service, metadata: {name: old}, spec: {type: NodePort, ports: [{port: 80, nodePort: 30080}]}}";
+    let renamed = service.replace("old", "new");
+    let early = annotated(&renamed, "argocd.argoproj.io/sync-wave: '-1'");
+    for (application, new, is_held) in [
+        (APPLICATION, &renamed, false),
+        (&APPLICATION.replace("prune: true", "prune: false"), &renamed, true),
+        (&with_sync_options("PruneLast=true"), &renamed, true),
+        (APPLICATION, &early, true),
+    ] {
+        let report = review(&[("shop.yaml", application), ("apps/a.yaml", service)], &[("apps/a.yaml", new)]);
+        expect(&report, "is still allocated", is_held);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn another_tool_leaves_the_fields_of_the_previous_one() {
+    let service = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{name: http, port: 80}]}}";
+    let kept = annotated(service, "kustomize.toolkit.fluxcd.io/prune: disabled");
+    for (port, expected) in [("port: 8080", &["warning"][..]), ("port: 80", &[])] {
+        let moved = service.replace("port: 80", port);
+        let report = review(&with_variables(&kept), &[("apps/a.yaml", RELEASE), CHART, (TEMPLATE, &moved)]);
+        assert_eq!(severities(&report, "the fields of its previous deployer remain"), expected, "{report}");
+    }
+}

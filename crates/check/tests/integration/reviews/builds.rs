@@ -324,6 +324,10 @@ fn argo_cd_expands_its_variables_in_common_labels() {
         expect(&report, "immutable", is_changed);
         expect(&report, "a valid label must", false);
     }
-    let application = with_options("kustomize: {commonLabels: {of: $ARGOCD_APP_REVISION_SHORT}}");
-    expect(&review(&[], &[&objects[..], &[("shop.yaml", &application)]].concat()), r#""severity":"error""#, false);
+    for (variable, is_invalid) in [("REVISION_SHORT", false), ("SOURCE_REPO_URL", true)] {
+        let application = with_options(&format!("kustomize: {{commonLabels: {{of: $ARGOCD_APP_{variable}}}}}"));
+        let application = application.replace("repoURL: git", "repoURL: 'https://git.example/fleet'");
+        let report = review(&[], &[&objects[..], &[("shop.yaml", &application)]].concat());
+        expect(&report, r#""severity":"error""#, is_invalid);
+    }
 }

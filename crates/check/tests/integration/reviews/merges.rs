@@ -112,3 +112,12 @@ fn a_failed_merge_is_proven_only_without_server_side_apply() {
         assert_eq!(severities(&report, "the strategic merge of the update fails"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn an_earlier_failure_to_merge_does_not_excuse_an_edit() {
+    let old = DEPLOYMENT.replace("containers", "imagePullSecrets: [{name: ''}], containers");
+    let files = [("shop.yaml", RELEASE), CHART, (TEMPLATE, &old)];
+    let report = review(&files, &[(TEMPLATE, &old.replace("image: web", "image: shop"))]);
+    assert_eq!(severities(&report, "the strategic merge of the update fails"), ["warning"], "{report}");
+}

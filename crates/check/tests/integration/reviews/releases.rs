@@ -332,7 +332,11 @@ fn flux_adds_the_digest_of_an_artifact_to_the_version_of_its_chart() {
 ---
 {apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: shop},
  spec: {chartRef: {kind: OCIRepository, name: shop}}}";
-    for (gates, expected) in [("", &["error"][..]), ("DisableChartDigestTracking=true", &[])] {
+    for (gates, expected) in [
+        ("", &["error"][..]),
+        ("DisableChartDigestTracking=true", &[]),
+        ("# DisableChartDigestTracking=true", &["error"]),
+    ] {
         let flux = ("flux.yaml", &*format!("{CONFIG_MAP}data: {{args: '{gates}'}}").replace("settings", "flux"));
         let roots = [repository(&[flux]), repository(&[flux, ("a.yaml", release)])];
         let cached = |root: &TempDir| Sources { cache: Some(cache.path().into()), ..sources(root.path()) };

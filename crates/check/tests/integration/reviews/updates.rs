@@ -344,3 +344,46 @@ fn a_forbidden_update_names_only_immutable_fields() {
     let report = review(&[("a.yaml", &old)], &[("a.yaml", &new)]);
     expect(&report, "the change is to spec.volumeClaimTemplates[0].spec.resources.requests.storage\"", true);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_value_does_not_hide_the_rest_of_an_update() {
+    let claim = CLAIM.replace("[ReadWriteOnce]", "['${V}']").replace("1Gi", "5Gi");
+    let service = "{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {externalIPs: ['${V}'], clusterIP: 10.0.0.51, ports: [{port: 80}]}}";
+    let secret =
+        "{apiVersion: v1, kind: Secret, metadata: {name: a, labels: {a: old}}, type: kubernetes.io/dockerconfigjson,
+ stringData: {.dockerconfigjson: '${V}'}}";
+    let deployment = DEPLOYMENT.replace("containers", "hostAliases: [{ip: '${V}', hostnames: [a]}], containers");
+    for (old, [from, to], is_rejected) in [
+        (&*claim, ["5Gi", "2Gi"], true),
+        (&claim, ["5Gi", "9Gi"], false),
+        (service, ["10.0.0.51", "10.0.0.52"], true),
+        (secret, ["old", "new"], false),
+        (&deployment, ["app: web", "app: shop"], true),
+        (&deployment, ["image: web", "image: shop"], false),
+    ] {
+        let report = review(&with_variables(old), &[("apps/a.yaml", &old.replace(from, to))]);
+        expect(&report, r#""severity":"error""#, is_rejected);
+        expect(&report, r#""severity":"warning""#, false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_update_is_unchecked_if_no_stand_in_fits_its_previous_version() {
+    let old = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: 'system-${V}'}, value: 1, description: old}";
+    let report = review(&with_variables(old), &[("apps/a.yaml", &old.replace("old", "new"))]);
+    assert_eq!(severities(&report, "no valid stand-in"), ["warning"], "{report}");
+    expect(&review(&with_variables(old), &[("apps/b.yaml", CONFIG_MAP)]), "no valid stand-in", false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn another_unknown_amount_matters_only_where_the_update_can_be_rejected() {
+    for (old, expected) in
+        [(CLAIM.replace("1Gi", "'${V}'"), &["warning"][..]), (format!("{DEPLOYMENT}  replicas: ${{V}}"), &[])]
+    {
+        let report = review(&with_variables(&old), &[("apps/a.yaml", &old.replace("{V}", "{W}"))]);
+        assert_eq!(severities(&report, "unless the value stays the same"), expected, "{report}");
+    }
+}
