@@ -20,7 +20,7 @@ const DIGITS: usize = 4;
 const LENGTH: usize = OPENING.len() + DIGITS + CLOSING.len();
 const NOTE: &str = "not checked, because the value is unknown";
 /// Decoding reports few errors at a time, so an object can need many attempts.
-const MAX_ATTEMPTS: usize = 32;
+const MAX_ATTEMPTS: usize = 64;
 /// Two texts of each format that a required field commonly has. The last two formats are JSON, and JSON in base64.
 const EXAMPLES: [[&str; 2]; 7] = [
     ["192.0.2.1", "192.0.2.2"],
@@ -258,6 +258,8 @@ enum StandIn {
     Supported,
     /// The first text of an item of [`EXAMPLES`].
     Example(usize),
+    /// Nothing fits. The field is left out again, because a decoding error would hide all other faults.
+    Exhausted,
 }
 
 /// A field whose value or key is unknown.
@@ -305,7 +307,8 @@ impl Field {
             StandIn::Absent if !self.supported.is_empty() => StandIn::Supported,
             StandIn::Absent => StandIn::Example(0),
             StandIn::Example(index) if index + 1 < EXAMPLES.len() => StandIn::Example(index + 1),
-            StandIn::Supported | StandIn::Example(_) => return false,
+            StandIn::Supported | StandIn::Example(_) => StandIn::Exhausted,
+            StandIn::Exhausted => return false,
         };
         true
     }
@@ -317,7 +320,7 @@ impl Field {
             StandIn::Boolean => vec![Value::Bool(false)],
             StandIn::Example(index) => vec![EXAMPLES[index][1].into()],
             StandIn::Absent | StandIn::Supported => self.supported.iter().map(|text| text.as_str().into()).collect(),
-            StandIn::Placeholder => Vec::new(),
+            StandIn::Placeholder | StandIn::Exhausted => Vec::new(),
         }
     }
 
@@ -326,7 +329,7 @@ impl Field {
             StandIn::Placeholder => return,
             StandIn::Number => Some(Value::Int(1)),
             StandIn::Boolean => Some(Value::Bool(true)),
-            StandIn::Absent => None,
+            StandIn::Absent | StandIn::Exhausted => None,
             StandIn::Supported => self.supported.first().map(|text| text.as_str().into()),
             StandIn::Example(index) => Some(EXAMPLES[index][0].into()),
         };

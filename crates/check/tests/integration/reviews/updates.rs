@@ -387,3 +387,11 @@ fn another_unknown_amount_matters_only_where_the_update_can_be_rejected() {
         assert_eq!(severities(&report, "unless the value stays the same"), expected, "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_required_mapping_that_is_unknown_hides_no_other_fault() {
+    let object = DEPLOYMENT.replace("{matchLabels: {app: web}}", "'${V}'") + "  replicas: -1";
+    let report = review(&with_variables(CONFIG_MAP), &[("apps/b.yaml", &object)]);
+    assert_eq!(severities(&report, "spec.replicas: Invalid value"), ["error"], "{report}");
+}
