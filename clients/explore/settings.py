@@ -117,6 +117,16 @@ def reconcile(database: Json) -> None:
             pod["serviceAccountName"] = "db"
         spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
+    if "stalls-on-switch" in BUGS:
+        is_on = database["spec"].get("dedicated", False)
+        pod = {"containers": [{"name": "db", "image": "db"}], "nodeSelector": {"pool": "missing"} if is_on else {}}
+        spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
+        deployment = find(f"{DEPLOYMENTS}/{name}")
+        if not deployment:
+            send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec})
+        elif ("nodeSelector" in deployment["spec"]["template"]["spec"]) != is_on:
+            send("PUT", f"{DEPLOYMENTS}/{name}", deployment | {"spec": spec})
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": not (is_on and "complains" in BUGS)}}, tolerated=409)
     if "stale-checksum" in BUGS:
         marks = {"labels": {"app": name}, "annotations": {"checksum": data["id"][::-1]}}
         pod = {"containers": [{"name": "db", "image": "db", "envFrom": [{"configMapRef": {"name": name}}]}]}

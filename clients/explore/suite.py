@@ -364,6 +364,13 @@ def test_a_switch_that_silently_stops_the_operator_is_no_result(work: Path) -> N
         assert (message in explore(work, code, *arguments).stderr) == (code == 2), bugs
 
 
+def test_a_switch_that_stalls_the_pods_of_a_ready_resource_is_no_result(work: Path) -> None:
+    for bugs, code in [("", 2), ("complains", 0)]:
+        arguments = [with_switches(work, "dedicated"), f"--operator=./settings.py stalls-on-switch {bugs}", "--edits=2", "small.yaml"]
+        message = "Deployment default/db is left without a ready Pod after `small.yaml (with spec.dedicated=true)`"
+        assert (message in explore(work, code, *arguments).stderr) == (code == 2), bugs
+
+
 def test_an_edit_that_adds_an_object_gets_stale_restarts_although_another_comes_first(work: Path) -> None:
     # With this seed, the switch is the first effective edit.
     arguments = [with_switches(work, "debug"), "--operator=./databases.py trusts-cache", "--edits=2", "--seed=9", "small.yaml", "-ojson"]

@@ -150,13 +150,15 @@ pub(crate) fn problems(state: &Checkpoint) -> BTreeSet<(&Id, &str)> {
 /// Returns the problems that may have stopped the operator in a new cluster. A resource that has become ready there has
 /// none, whatever else its status reports. In an existing cluster, its readiness could date from an earlier version.
 pub(crate) fn obstacles(fresh: &Checkpoint) -> BTreeSet<(&Id, &str)> {
-    let is_ready = |object: &Object| {
-        let reported = Readiness::field(&object.fields).map(|(_, value)| Readiness::of(&value.to_string()));
-        reported == Some(Readiness::Ready) && !is_failing(object)
-    };
     let mut problems = problems(fresh);
     problems.retain(|(id, _)| !fresh.objects.iter().any(|object| object.id == **id && is_ready(object)));
     problems
+}
+
+/// Returns whether a custom resource reports that it is ready, and no failure.
+pub(crate) fn is_ready(object: &Object) -> bool {
+    let reported = Readiness::field(&object.fields).map(|(_, value)| Readiness::of(&value.to_string()));
+    reported == Some(Readiness::Ready) && !is_failing(object)
 }
 
 /// Returns the custom resources of `before` that have a further problem among the `later` ones. A correct operator may

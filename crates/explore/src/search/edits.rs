@@ -11,8 +11,9 @@ use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::{Id, Object, Symptom};
 use crate::verdict::edit_shortfall;
-use crate::{Coverage, Error, Limit, inputs, shortcoming};
+use crate::{Coverage, Error, Limit, evidence, inputs, shortcoming, workloads};
 use std::collections::BTreeSet;
+use std::slice;
 use std::sync::Arc;
 
 /// How often edits are selected. Each further round replaces those that were rejected, which have tested nothing.
@@ -243,7 +244,7 @@ impl History<'_> {
         } else {
             self.search.note_missing_references(&run);
         }
-        self.doubt_switch(case, &actions[..actions.len() - 1], &run);
+        self.doubt_switch(case, &actions[..actions.len() - 1], &run)?;
         let steps = (actions.len() - 1..).take(right_steps);
         let writes = run.activities.get(actions.len() - 1).into_iter().flat_map(|activity| &activity.writes);
         let others = writes.filter(|write| !actions[case.sample].declares(&write.id));
@@ -256,12 +257,12 @@ impl History<'_> {
         })
     }
 
-    /// Records a doubt if the last of some steps sets a switch that silently stops the operator. A new cluster fails in
-    /// the same way, so no comparison shows that, and the value is one that the CRD offers.
-    fn doubt_switch(&self, case: &Case, actions: &[Action], run: &Recording) {
-        let (Some(course), Some(action)) = (run.until(actions.len()), actions.last()) else { return };
+    /// Records a doubt if the last of some steps sets a switch that silently stops the operator or its Pods. A new cluster
+    /// fails in the same way, so no comparison shows that, and the value is one that the CRD offers.
+    fn doubt_switch(&self, case: &Case, actions: &[Action], run: &Recording) -> Result<(), Error> {
+        let (Some(course), Some(action)) = (run.until(actions.len()), actions.last()) else { return Ok(()) };
         if !case.candidate.is_switch || case.is_guess() {
-            return;
+            return Ok(());
         }
         for id in shortcoming::silently_stopped(course, case.candidate.edit.as_ref().is_some_and(Edit::enables)) {
             let error = last_error(run, &id.name).map(|error| format!(" ({error})")).unwrap_or_default();
@@ -271,6 +272,20 @@ impl History<'_> {
             );
             self.search.doubt(Some(Limit::NeverReady), message);
         }
+        // In the edited cluster, a rollout keeps the earlier Pods ready.
+        let Some(fresh) = self.fresh_state(actions)? else { return Ok(()) };
+        let mut resources =
+            fresh.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && action.declares(&it.id));
+        if resources.all(|resource| evidence::is_ready(resource)) {
+            let known = workloads::stalled(slice::from_ref(&run.checkpoints[actions.len() - 1]));
+            let stalled = &workloads::stalled(slice::from_ref(&fresh)) - &known;
+            self.search.note_stalled_workloads(
+                run,
+                stalled,
+                &format!(" after `{action}`, although the status is ready"),
+            );
+        }
+        Ok(())
     }
 
     /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner.

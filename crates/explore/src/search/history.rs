@@ -223,6 +223,11 @@ impl<'a> History<'a> {
         Ok(fresh.clone())
     }
 
+    /// Returns the state of a new cluster with the last manifests of some steps, if one has already run and has worked.
+    pub fn fresh_state(&self, actions: &[Action]) -> Result<Option<Checkpoint>, Error> {
+        Ok(self.sample(actions, 0)?.states.into_iter().next())
+    }
+
     /// Returns a run's differences right after each removal. Without a new cluster, any object may be an extra one.
     fn after_removals(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Vec<Vec<Symptom>>, Error> {
         let differences = |step: usize| {

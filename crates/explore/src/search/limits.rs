@@ -105,7 +105,7 @@ impl Search<'_> {
             self.note_missing_references(&runs[0]);
         }
         if is_declared && !is_unready {
-            self.note_stalled_workloads(&runs[0]);
+            self.note_stalled_workloads(&runs[0], workloads::stalled(&runs[0].checkpoints), "");
         }
         let actions = &reference.sequence.actions;
         for (step, (action, activity)) in (1..).zip(actions.iter().zip(&runs[0].activities[1..])) {
@@ -262,12 +262,12 @@ impl Search<'_> {
         }
     }
 
-    /// Records a doubt for each workload of the operator whose Pods do not start, although no resource reports that.
-    fn note_stalled_workloads(&self, run: &Recording) {
+    /// Records a doubt for each of the `stalled` workloads that is the operator's. No resource reports their state.
+    pub(super) fn note_stalled_workloads(&self, run: &Recording, stalled: BTreeSet<&Id>, circumstance: &str) {
         let needs_pods = self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods;
-        for id in workloads::stalled(&run.checkpoints).into_iter().filter(|id| needs_pods && run.has_written(id)) {
+        for id in stalled.into_iter().filter(|id| needs_pods && run.has_written(id)) {
             let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
-            self.doubt(Some(Limit::NeverReady), format!("{id} is left without a ready Pod; {remedy}"));
+            self.doubt(Some(Limit::NeverReady), format!("{id} is left without a ready Pod{circumstance}; {remedy}"));
         }
     }
 
