@@ -160,6 +160,9 @@ pub(crate) fn validate(
         fields.iter().for_each(|field| field.apply(&mut attempt));
         verdict = submit(&attempt, mode);
     }
+    if fields.iter().any(|field| field.guess().is_some()) {
+        drop_guessed_errors(&mut verdict, &attempt, &fields, |plain| submit(plain, Mode::DryRun));
+    }
     // Two unknown values of one field can have got the same stand-in.
     for field in fields.iter().filter(|field| changed.iter().any(|it| it.path == field.path)).collect::<Vec<_>>() {
         let is_fixed = field.others().into_iter().any(|other| {
@@ -200,6 +203,19 @@ pub(crate) fn validate(
     verdict
 }
 
+/// Removes the faults that an object has only with its guessed texts. A rejected update is judged by its changed fields.
+fn drop_guessed_errors(verdict: &mut Verdict, attempt: &Value, fields: &[Field], submit: impl Fn(&Value) -> Verdict) {
+    let mut plain = attempt.clone();
+    fields.iter().filter(|field| field.guess().is_some()).for_each(|field| field.set(&mut plain, None));
+    let proven = submit(&plain).diagnostics;
+    verdict.diagnostics.retain(|diagnostic| {
+        diagnostic.severity != Severity::Error
+            || diagnostic.cause == Cause::RejectedUpdate
+            || proven.iter().any(|other| other.message == diagnostic.message)
+                && !fields.iter().any(|field| field.guess().is_some() && field.is_quoted_in(diagnostic))
+    });
+}
+
 /// Returns whether an error only accompanies others.
 pub(crate) fn is_follow_up(error: &Diagnostic) -> bool {
     error.message.contains("some validation rules were not checked")
@@ -223,7 +239,7 @@ fn subject(diagnostic: &Diagnostic, object: &Value, fields: &[Field]) -> Vec<Str
     if follow(object, &path).is_some() {
         return path;
     }
-    let copied = fields.iter().filter(|field| diagnostic.message.contains(&format!("\"{}\"", field.text)));
+    let copied = fields.iter().filter(|field| field.is_quoted_in(diagnostic));
     let closeness = |field: &&Field| field.path.iter().zip(&path).take_while(|(a, b)| a == b).count();
     copied.max_by_key(closeness).map_or_else(|| path.clone(), |field| field.path.clone())
 }
@@ -313,6 +329,19 @@ impl Field {
         true
     }
 
+    /// Returns its stand-in if that is a text with a meaning, which the rules of other fields can depend on.
+    fn guess(&self) -> Option<&str> {
+        match self.stand_in {
+            StandIn::Supported => self.supported.first().map(String::as_str),
+            StandIn::Example(index) => Some(EXAMPLES[index][0]),
+            _ => None,
+        }
+    }
+
+    fn is_quoted_in(&self, diagnostic: &Diagnostic) -> bool {
+        diagnostic.message.contains(&format!("\"{}\"", self.guess().unwrap_or(&self.text)))
+    }
+
     /// Returns other values than its stand-in that the server may accept.
     fn others(&self) -> Vec<Value> {
         match self.stand_in {
@@ -330,8 +359,7 @@ impl Field {
             StandIn::Number => Some(Value::Int(1)),
             StandIn::Boolean => Some(Value::Bool(true)),
             StandIn::Absent | StandIn::Exhausted => None,
-            StandIn::Supported => self.supported.first().map(|text| text.as_str().into()),
-            StandIn::Example(index) => Some(EXAMPLES[index][0].into()),
+            StandIn::Supported | StandIn::Example(_) => self.guess().map(Value::from),
         };
         self.set(object, value);
     }

@@ -75,7 +75,10 @@ impl Entry<'_> {
         let lacks = |key| object.at(&["spec", key]).is_none();
         let cause = match manifest.kind() {
             "PersistentVolumeClaim" if given(object, &["spec", "volumeName"]).is_none() => "once it is bound",
-            "Job" if lacks("selector") && lacks("ttlSecondsAfterFinished") => "because it lacks the generated selector",
+            // Helm sends a Job again only in an upgrade, which often gives it another name.
+            "Job" if deployer.tool == Tool::Argo && lacks("selector") && lacks("ttlSecondsAfterFinished") => {
+                "because it lacks the generated selector"
+            }
             _ => return None,
         };
         (is_replaced && !deployer.skips_unchanged() && !is_hook).then_some(Hazard::Rejection(cause))

@@ -5,7 +5,7 @@ use super::fate::Successors;
 use super::project::Projects;
 use super::waits::{self, Waits};
 use super::watched::Watched;
-use super::{Change, Review, is_accepted, loss, names, prerequisites, volumes};
+use super::{Change, Review, diff, is_accepted, loss, names, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{is_crd, type_of};
@@ -13,7 +13,7 @@ use crate::inventory::{
     Deployer, Entry, Extent, Hazard, Method, Retained, Site, Tool, Update, has_argo_option, has_flux_option,
 };
 use crate::proof::{Doubt, Judgement};
-use crate::repository::fields::{entries, given, is_true};
+use crate::repository::fields::{entries, given, is_true, text};
 use crate::unknown::{CIPHERTEXT, has_placeholder};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use object::Value;
@@ -192,18 +192,20 @@ fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet
 fn static_resize(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
     let claim = Some(&after.manifest.value).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
     let class = given(claim, &["spec", "storageClassName"]);
+    let is_taken = |volume: &Value| {
+        review.new.entries.iter().any(|it| given(&it.manifest.value, &["spec", "volumeName"]) == Some(volume.name()))
+    };
+    let is_offered = |volume: &Value| match volume.at(&["spec", "claimRef"]) {
+        Some(owner) => ["name", "namespace"].map(|key| text(owner, &[key])) == [claim.name(), claim.namespace()],
+        None => {
+            claim.str_at(&["spec", "storageClassName"]) == Some(text(volume, &["spec", "storageClassName"]))
+                && !is_taken(volume)
+        }
+    };
     let may_bind = |other: &&Entry| {
-        let volume = &other.manifest.value;
-        let is_offered = match given(volume, &["spec", "claimRef", "name"]) {
-            Some(name) => name == claim.name(),
-            None => {
-                given(volume, &["spec", "storageClassName"]).unwrap_or_default() == class.unwrap_or_default()
-                    && claim.at(&["spec", "storageClassName"]).is_some()
-            }
-        };
         other.manifest.kind() == "PersistentVolume"
-            && is_offered
             && other.deployer.site.may_overlap(&after.deployer.site)
+            && is_offered(&other.manifest.value)
     };
     let is_class = |other: &Entry| other.manifest.kind() == "StorageClass" && Some(other.manifest.name()) == class;
     let size = ["spec", "resources", "requests", "storage"];
@@ -282,7 +284,10 @@ fn retained_edit(before: &Entry, after: &Entry) -> Option<String> {
     let (old, new) = (&before.manifest.value, &after.manifest.value);
     let is_updated = after.deployer.random_inputs.is_empty() && !after.deployer.runs_as_hook(new);
     let aligned = Retained::of(after.deployer, new).align(old, new).filter(|_| is_updated)?;
-    let field = changed_fields(old, &aligned).pop_first()?;
+    let retained = changed_fields(old, &aligned);
+    // Removing such a field hands it over to the cluster, which is the purpose of the option.
+    let mut edits = diff::differences("", old, new).into_iter().filter(|edit| edit.new.is_some());
+    let field = edits.find(|edit| retained.contains(&edit.field))?.field;
     Some(format!("the edit of {field} is never applied, because RespectIgnoreDifferences=true keeps the live value"))
 }
 

@@ -216,7 +216,7 @@ impl<'a> Reviewed<'a> {
         Alternative {
             server: part(server, |position| members.contains_key(position)),
             variation: Variation { members, ..Variation::default() },
-            condition: "the fields of its previous deployer remain, so make this edit before the move".to_owned(),
+            condition: "unless it is deleted first, the fields of its previous deployer remain".to_owned(),
             is_certain: false,
             adds_only_rejections: true,
         }

@@ -317,6 +317,7 @@ fn a_claim_can_get_a_static_volume_without_naming_it() {
         ("storageClassName: manual", true),
         ("storageClassName: manual, claimRef: {namespace: default, name: data}", true),
         ("storageClassName: manual, claimRef: {namespace: default, name: other}", false),
+        ("storageClassName: manual, claimRef: {namespace: other, name: data}", false),
         ("storageClassName: other", false),
     ] {
         let spec = "capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], nfs: {server: nas, path: /a}";
@@ -324,5 +325,9 @@ fn a_claim_can_get_a_static_volume_without_naming_it() {
             format!("{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: v}}, spec: {{{spec}, {binding}}}}}");
         let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &claim), ("apps/v.yaml", &volume)];
         expect(&review(&files, &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))]), "static volume v", is_static);
+        let restored = claim.replace("data", "restored").replace("spec: {", "spec: {volumeName: v, ");
+        let files = [&files[..], &[("apps/b.yaml", &restored)]].concat();
+        let report = review(&files, &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))]);
+        expect(&report, "static volume v", is_static && binding.contains("claimRef"));
     }
 }

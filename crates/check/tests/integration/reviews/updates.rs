@@ -395,3 +395,28 @@ fn a_required_mapping_that_is_unknown_hides_no_other_fault() {
     let report = review(&with_variables(CONFIG_MAP), &[("apps/b.yaml", &object)]);
     assert_eq!(severities(&report, "spec.replicas: Invalid value"), ["error"], "{report}");
 }
+
+#[test]
+fn a_retained_field_can_be_left_to_the_cluster() {
+    let rule = "ignoreDifferences: [{group: apps, kind: Deployment, jsonPointers: [/spec/replicas]}], destination";
+    let application = with_sync_options("RespectIgnoreDifferences=true").replace("destination", rule);
+    let files = [("shop.yaml", &*application), ("apps/a.yaml", &format!("{DEPLOYMENT}  replicas: 2"))];
+    expect(&review(&files, &[("apps/a.yaml", DEPLOYMENT)]), "is never applied", false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_stand_in_proves_no_error() {
+    for object in [
+        "{apiVersion: v1, kind: Service, metadata: {name: a},
+ spec: {type: LoadBalancer, loadBalancerSourceRanges: ['${V}'], ports: [{port: 80}]}}",
+        "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: a}, roleRef: {kind: ClusterRole, name: view},
+ subjects: [{kind: '${V}', apiGroup: rbac.authorization.k8s.io, name: 'system:masters'}]}",
+        "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: a}, spec: {maxReplicas: 2,
+ scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a},
+ metrics: [{type: '${V}', resource: {name: cpu, target: {type: Utilization, averageUtilization: 50}}}]}}",
+    ] {
+        let report = review(&with_variables(CONFIG_MAP), &[("apps/b.yaml", object)]);
+        expect(&report, r#""severity":"error""#, false);
+    }
+}
