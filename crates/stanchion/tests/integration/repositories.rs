@@ -177,6 +177,9 @@ fn unknown_values_in_custom_resources_cause_no_errors() {
     let repository = Repository::isolated(&[("crd.yaml", crd), ("gate.yaml", &format!("{gate}  size: ${{S}}"))]);
     repository.expect(".", 0, &["spec.address, spec.mode, spec.open, spec.size: not checked"]);
     repository.write("gate.yaml", &format!("{gate}  size: 1"));
+    repository.expect(".", 1, &["error: Gate a: spec.size", "value is unknown"]);
+    // Only an error such as a wrong type keeps the rules from running.
+    repository.write("gate.yaml", &format!("{gate}  size: large"));
     repository.expect(
         ".",
         1,
