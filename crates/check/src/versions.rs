@@ -13,6 +13,7 @@ use crate::{Finding, Outcome, Severity, report};
 use object::internal::version::{self, Version};
 use object::map;
 use std::collections::HashMap;
+use std::io;
 use std::process::Command;
 
 /// The result of a check.
@@ -66,11 +67,11 @@ pub fn compare(
     current: &Inventory,
     previous: Option<&Inventory>,
     settings: &Settings,
-    worker: impl Fn(Version) -> Command + Sync,
+    worker: impl Fn(Version) -> io::Result<Command> + Sync,
 ) -> Result<Report, WorkerError> {
     let (check, versions) = (Check::new(current, previous, settings), &settings.versions);
     let call = |version: Version, job: &Job| {
-        worker::call(worker(version), &worker::request(job), job.objects.len() + job.context.len())
+        worker::call(worker(version)?, &worker::request(job), job.objects.len() + job.context.len())
     };
     if versions.len() <= 1 {
         // The newest version may lack a feature gate that the user has set.

@@ -329,12 +329,11 @@ fn validate(
     settings: &Settings,
     worker_flags: &[String],
 ) -> Result<Report, Failure> {
-    let program = std::env::current_exe()?;
     let worker = |version: Version| {
-        let mut command = Command::new(&program);
+        let mut command = Command::new(std::env::current_exe()?);
         command.args(["check", "--worker", "--kubernetes-version", &version.to_string()]);
         command.args(worker_flags);
-        command
+        Ok(command)
     };
     Ok(internal::compare(current, previous, settings, worker)?)
 }
