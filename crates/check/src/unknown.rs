@@ -164,14 +164,11 @@ pub(crate) fn validate(
         drop_guessed_errors(&mut verdict, &attempt, &fields, |plain| submit(plain, Mode::DryRun));
     }
     // Two unknown values of one field can have got the same stand-in.
-    for field in fields.iter().filter(|field| changed.iter().any(|it| it.path == field.path)).collect::<Vec<_>>() {
-        let is_fixed = field.others().into_iter().any(|other| {
-            let mut probe = attempt.clone();
-            field.set(&mut probe, Some(other));
-            let found = submit(&probe, Mode::DryRun).diagnostics;
-            found.iter().any(|it| matches!(it.cause, Cause::RejectedUpdate | Cause::Recreated))
-        });
-        changed.iter_mut().filter(|it| it.path == field.path).for_each(|it| it.matters |= is_fixed);
+    for field in &fields {
+        let mut changes = changed.iter_mut().filter(|change| change.path == field.path).peekable();
+        if changes.peek().is_some() && field.is_immutable(&attempt, |probe| submit(probe, Mode::DryRun)) {
+            changes.for_each(|change| change.matters = true);
+        }
     }
     // Text that few formats allow reveals the other fields whose value matters.
     rewrite(&mut attempt, &mut |text| has_placeholder(text).then(|| format!("${{{text}}}").into()));
@@ -351,6 +348,15 @@ impl Field {
             StandIn::Absent | StandIn::Supported => self.supported.iter().map(|text| text.as_str().into()).collect(),
             StandIn::Placeholder | StandIn::Exhausted => Vec::new(),
         }
+    }
+
+    /// Returns whether the server rejects an update of an object that gives it one of those other values.
+    fn is_immutable(&self, object: &Value, submit: impl Fn(&Value) -> Verdict) -> bool {
+        self.others().into_iter().any(|other| {
+            let mut probe = object.clone();
+            self.set(&mut probe, Some(other));
+            submit(&probe).diagnostics.iter().any(|it| matches!(it.cause, Cause::RejectedUpdate | Cause::Recreated))
+        })
     }
 
     fn apply(&self, object: &mut Value) {

@@ -239,6 +239,11 @@ impl Deployer {
         list(&self.object, &["spec", "syncPolicy", "syncOptions"]).iter().any(|found| found.as_str() == Some(option))
     }
 
+    /// Returns whether an Application or one of its objects has a sync option.
+    pub(super) fn has_option_for(&self, object: &Value, option: &str) -> bool {
+        self.has_sync_option(option) || has_argo_option(object, option)
+    }
+
     pub(super) fn listing(&self) -> Listing<'_> {
         let request = self.request_for(&Value::Null);
         Listing {

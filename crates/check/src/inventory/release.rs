@@ -1,7 +1,7 @@
 //! The identity of a Helm release, and the changes that upgrade or uninstall it.
 
 use super::hook::is_helm_hook;
-use super::{Deployer, Entry, Packaging, Tool, has_argo_option, has_keep_policy};
+use super::{Deployer, Entry, Packaging, Tool, has_keep_policy};
 use crate::input::type_of;
 use crate::repository::fields::{given, text};
 use object::Value;
@@ -34,8 +34,7 @@ impl Entry<'_> {
     /// Returns whether its deployer prunes only after it has applied all other objects. Argo CD prunes first by default.
     pub fn is_pruned_last(&self) -> bool {
         let Entry { manifest, deployer, .. } = *self;
-        let is_delayed =
-            deployer.has_sync_option("PruneLast=true") || has_argo_option(&manifest.value, "PruneLast=true");
+        let is_delayed = deployer.has_option_for(&manifest.value, "PruneLast=true");
         deployer.tool == Tool::Flux || self.is_applied_by_helm() || deployer.tool == Tool::Argo && is_delayed
     }
 

@@ -104,7 +104,7 @@ impl Deployer {
 
     /// Returns whether an object is marked in the way that the tool documents for a patch of an existing object.
     pub fn may_patch(&self, object: &Value) -> bool {
-        let skips_validation = self.has_sync_option("Validate=false") || has_argo_option(object, "Validate=false");
+        let skips_validation = self.has_option_for(object, "Validate=false");
         match self.tool {
             Tool::Flux => has_flux_option(object, "ssa", "merge"),
             Tool::Argo => skips_validation && self.request_for(object).method == Method::ServerSide,
@@ -122,7 +122,7 @@ impl Deployer {
     }
 
     pub(super) fn request_for(&self, object: &Value) -> Request {
-        let has_option = |option| self.has_sync_option(option) || has_argo_option(object, option);
+        let has_option = |option| self.has_option_for(object, option);
         let method = match self.tool {
             Tool::Flux => Method::ServerSide,
             Tool::Argo if has_option("Replace=true") || self.may_replace(object) && self.may_force(object) => {

@@ -454,7 +454,7 @@ impl<'a> Trees<'a> {
         for Node { root, parent, build, deployer, .. } in
             self.below.values().flatten().filter(|it| it.build.uses_repository)
         {
-            let is_applied_by_hand = *parent == Some(*root) && !flux::is_bootstrap_object(&deployer.object);
+            let is_applied_by_hand = *parent == Some(*root) && !flux::is_bootstrap(&deployer.object);
             let has_known_path = !build.covered.is_empty() || !build.configured_charts.is_empty();
             let root = &self.nodes[*root].file;
             files.extend(build.covered.iter().chain(&build.configured_charts).chain([root]));

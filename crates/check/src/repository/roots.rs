@@ -197,7 +197,7 @@ impl<'a> Search<'a> {
             for (mut candidate, reach) in take_outermost(&mut pending) {
                 candidate.root.is_parent = reach.deployed.iter().any(|path| declaring.contains_key(path));
                 let files = reach.included.union(&reach.deployed);
-                candidate.root.is_bootstrap = files.flat_map(objects_in).any(flux::is_bootstrap);
+                candidate.root.is_bootstrap = files.flat_map(objects_in).any(|it| flux::is_bootstrap(&it.value));
                 candidate.root.deployed = reach.deployed;
                 self.start(candidate);
             }

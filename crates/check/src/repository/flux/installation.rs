@@ -10,6 +10,7 @@ use crate::repository::fields::text;
 use crate::repository::{Context, Names, paths};
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 /// The first version in which a variable that is not set fails the build.
 const STRICT_SINCE: (u32, u32) = (2, 9);
@@ -25,6 +26,8 @@ pub(in crate::repository) struct Installation {
     pub outside: Vec<Manifest>,
     /// The top of the repository, if all of its objects are known.
     top: Option<PathBuf>,
+    /// The texts of its templates. They are read when a reference first lacks its target.
+    templates: OnceLock<Vec<String>>,
     /// Whether it is so old that kubectl applies its objects, and gives them a default namespace.
     pub uses_kubectl: bool,
     /// The directories that the Kustomizations outside the checked paths apply.
@@ -53,7 +56,7 @@ impl Installation {
         let versions: Vec<_> = manifests.iter().copied().filter_map(installed_version).collect();
         let strictness = versions.iter().map(|version| *version >= STRICT_SINCE).collect();
         let uses_kubectl = versions.iter().any(|version| *version < SERVER_SIDE_SINCE);
-        Installation { outside, top, uses_kubectl, applied, strictness }
+        Installation { outside, top, templates: OnceLock::new(), uses_kubectl, applied, strictness }
     }
 
     /// Returns whether the objects of the whole repository are known.
@@ -63,10 +66,12 @@ impl Installation {
 
     /// Returns whether a template such as `app.yaml.tmpl` has a name and a kind, so that a script may apply that object.
     pub fn may_be_scripted(&self, kind: &str, name: &str) -> bool {
-        let templates = self.top.iter().flat_map(|top| paths::expand(top, "**/*.{yaml,yml}.*"));
+        let texts = self.templates.get_or_init(|| {
+            let files = self.top.iter().flat_map(|top| paths::expand(top, "**/*.{yaml,yml}.*"));
+            files.filter(|path| path.is_file()).flat_map(std::fs::read_to_string).collect()
+        });
         let lines = [format!("kind: {kind}"), format!("  name: {name}")];
-        let mut texts = templates.filter(|path| path.is_file()).flat_map(std::fs::read_to_string);
-        texts.any(|text| lines.iter().all(|wanted| text.lines().any(|line| line.trim_end() == wanted)))
+        texts.iter().any(|text| lines.iter().all(|wanted| text.lines().any(|line| line.trim_end() == wanted)))
     }
 
     /// Returns whether a Kustomization outside the checked paths applies a canonical file, and so may patch its objects.

@@ -60,12 +60,7 @@ pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
 }
 
 /// Returns whether an object is the Kustomization with which Flux's bootstrap applies the directory of a cluster.
-pub(super) fn is_bootstrap(manifest: &Manifest) -> bool {
-    is_bootstrap_object(&manifest.value)
-}
-
-/// Like [`is_bootstrap`], for an object without a position.
-pub(super) fn is_bootstrap_object(object: &Value) -> bool {
+pub(super) fn is_bootstrap(object: &Value) -> bool {
     [type_of(object).2, object.name(), text(object, &["spec", "sourceRef", "name"])]
         == ["Kustomization", OWN_SOURCE, OWN_SOURCE]
 }
