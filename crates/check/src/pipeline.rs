@@ -9,7 +9,8 @@ use crate::schemas::JsonSchemas;
 use crate::settings::Network;
 use crate::validate::Options;
 use crate::{
-    applications, apply, assumptions, breaking, decoding, node_ports, parallel, three_way, unknown, unserved, upgrade,
+    applications, apply, assumptions, breaking, decoding, node_ports, parallel, stand_in, three_way, unknown, unserved,
+    upgrade,
 };
 use apiserver::catalogue::Resource;
 use apiserver::internal::{TOO_LARGE, fits_in_storage};
@@ -276,7 +277,7 @@ impl<'a> Run<'a> {
     /// Like [`Run::validate`], for an object that may have unknown values.
     fn validate_unknown(&self, object: &Value, previous: Option<&Previous>, request: Request, mode: Mode) -> Verdict {
         let old = previous.and_then(|previous| previous.as_ref().ok().copied());
-        unknown::validate(object, old, mode, |object, mode| self.validate(object, previous, request, mode))
+        stand_in::validate(object, old, mode, |object, mode| self.validate(object, previous, request, mode))
     }
 
     /// Validates an object on the server, or else against a JSON schema.
@@ -465,8 +466,8 @@ impl<'a> Run<'a> {
             verdict.diagnostics.extend(changes.map(|it| Diagnostic { severity: it.severity.at_most(limit), ..it }));
         }
         let is_explained =
-            verdict.diagnostics.iter().any(|it| it.severity == Severity::Error && !unknown::is_follow_up(it));
-        for follow_up in verdict.diagnostics.iter_mut().filter(|it| is_explained && unknown::is_follow_up(it)) {
+            verdict.diagnostics.iter().any(|it| it.severity == Severity::Error && !stand_in::is_follow_up(it));
+        for follow_up in verdict.diagnostics.iter_mut().filter(|it| is_explained && stand_in::is_follow_up(it)) {
             *follow_up = Diagnostic::new(
                 Severity::Note,
                 "",
