@@ -15,6 +15,8 @@ const PROBLEMS: [&str; 9] =
     ["degraded", "error", "errored", "fail", "failed", "failing", "failure", "invalid", "stalled"];
 /// The starts of the words in the names of the conditions and fields that report a problem if they are false.
 const GOALS: [&str; 8] = ["ready", "available", "healthy", "accepted", "reconciled", "synced", "succe", "complete"];
+/// The activities that a healthy resource performs only occasionally.
+const ACTIVITIES: [&str; 6] = ["backup", "maintenance", "restore", "snapshot", "update", "upgrade"];
 /// Parts of the names and values that show only that the operator has seen an object.
 const ATTEMPTS: [&str; 8] =
     ["observedgeneration", "progress", "reconciling", "pending", "paused", "suspended", "attempt", "retr"];
@@ -170,17 +172,17 @@ pub(crate) fn halted<'a>(before: &Checkpoint, later: BTreeSet<(&'a Id, &str)>) -
 }
 
 /// Returns whether a custom resource reports a problem that its reference does not, or has stopped reporting readiness.
-pub(crate) fn is_setback(difference: &Symptom) -> bool {
-    let Symptom::Field { object, field, actual, expected } = difference else { return false };
+/// `state` is the one that differs, if the run has recorded it.
+pub(crate) fn is_setback(difference: &Symptom, state: Option<&Checkpoint>) -> bool {
+    let Symptom::Field { object: id, field, actual, expected } = difference else { return false };
     let path = format!(".{field}");
-    let [actual, expected] = [actual, expected].map(|value| value.as_deref().unwrap_or_default().trim_matches('"'));
-    let reports_readiness = Readiness::paths().any(|known| known == path);
-    let is_problem = |value: &str| match reports_readiness {
-        true => matches!(Readiness::of(value), Readiness::NotReady | Readiness::Paused),
-        false => is_within(&path, ".status.conditions") && signal(&path, &value.into(), "", false) == Signal::Problem,
-    };
-    let is_withdrawn = reports_readiness && actual.is_empty() && Readiness::of(expected) == Readiness::Ready;
-    object.builtin_kind().is_empty() && (is_withdrawn || is_problem(actual) && !is_problem(expected))
+    let object = state.and_then(|state| state.objects.iter().find(|it| id.stands_for(&it.id))).map(AsRef::as_ref);
+    let parse = |value: &Option<String>| value.as_deref().and_then(|json| serde_json::from_str(json).ok());
+    let [actual, expected]: [Value; 2] = [actual, expected].map(|value| parse(value).unwrap_or_else(|| "".into()));
+    let is_problem = |value| is_verdict(&path) && signal(id, object, &path, value) == Signal::Problem;
+    let was_ready = Readiness::of(&expected.to_string()) == Readiness::Ready;
+    let is_withdrawn = reports_readiness(&path) && (actual == "Unknown" || actual == "" && was_ready);
+    id.builtin_kind().is_empty() && (is_withdrawn || is_problem(&actual)) && !is_problem(&expected)
 }
 
 /// Returns whether the last word of a path names a phase, as in `status.phase` or `status.clusterState`.
@@ -209,7 +211,11 @@ fn is_failing(object: &Object) -> bool {
 fn is_verdict(path: &str) -> bool {
     let key = path.split('.').nth(2).unwrap_or_default();
     let is_bare_problem = matches!(&Vec::from_iter(topic(key))[..], [word] if PROBLEMS.contains(&word.as_str()));
-    key == "conditions" || is_phase(path) || is_bare_problem
+    is_within(path, ".status") && (key == "conditions" || reports_readiness(path) || is_phase(path) || is_bare_problem)
+}
+
+fn reports_readiness(path: &str) -> bool {
+    Readiness::paths().any(|known| known == path)
 }
 
 /// Returns whether a path is that of a phase at the top of a status. A nested one belongs to a member or a record.
@@ -227,19 +233,20 @@ fn has_result(object: &Object) -> bool {
 
 /// Returns the meaning of each field of a status, by its path.
 fn signals(object: &Object) -> impl Iterator<Item = (&str, Signal)> {
-    let fields = &object.fields;
-    let has_one_phase = Readiness::field(fields).is_none() && fields.keys().filter(|path| is_phase(path)).count() == 1;
-    status(fields).map(move |(path, value)| {
-        let reason = object.reasons.get(path).map_or("", String::as_str);
-        (path.as_str(), signal(path, value, reason, has_one_phase))
-    })
+    status(&object.fields).map(|(path, value)| (path.as_str(), signal(&object.id, Some(object), path, value)))
 }
 
-/// Decides what a field of a status reports. `reason` is that of a condition.
+/// Returns whether a status has only one phase, and nothing else that reports readiness.
+fn has_one_phase(object: &Object) -> bool {
+    Readiness::field(&object.fields).is_none() && object.fields.keys().filter(|path| is_phase(path)).count() == 1
+}
+
+/// Decides what a field in the status of the resource `id` reports. `object` provides the rest of that status.
 ///
-/// A phase such as `backupState` may be about a part that is idle, so only a failure counts there. It stands for the
-/// whole resource if that `has_one_phase`, and nothing else reports its readiness.
-fn signal(path: &str, value: &Value, reason: &str, has_one_phase: bool) -> Signal {
+/// A phase such as `syncState` may be about a part of the resource, so only a failure counts there, unless nothing else
+/// is known to report readiness.
+fn signal(id: &Id, object: Option<&Object>, path: &str, value: &Value) -> Signal {
+    let reason = object.and_then(|object| object.reasons.get(path)).map_or("", String::as_str);
     let name = path.strip_prefix(".status").unwrap_or(path);
     let is_false = *value == false || value == "False";
     let is_empty = *value == 0 || matches!(value.as_str(), Some("" | Object::VOLATILE | "Unknown"));
@@ -249,9 +256,11 @@ fn signal(path: &str, value: &Value, reason: &str, has_one_phase: bool) -> Signa
     let names_problem = subjects.iter().any(|word| PROBLEMS.contains(&word.trim_end_matches('s')));
     let names_goal = subjects.iter().any(|word| GOALS.iter().any(|goal| word.starts_with(goal)));
     match name {
-        _ if Readiness::PHASES.contains(&path) && is_halted => Signal::Problem,
+        _ if name.starts_with(".conditions.") && is_empty => Signal::Nothing,
+        _ if reports_readiness(path) && is_halted => Signal::Problem,
         _ if is_phase(path) && names_failure(text(value)) => Signal::Problem,
-        _ if is_phase(path) && has_one_phase && readiness == Readiness::NotReady => Signal::Problem,
+        _ if is_idle(id, name, value) && !names_problem && !names_failure(reason) => Signal::Nothing,
+        _ if is_phase(path) && readiness == Readiness::NotReady && object.is_none_or(has_one_phase) => Signal::Problem,
         ".message" | ".reason" if mentions(text(value), &PROBLEMS) => Signal::Nothing,
         _ if is_empty => Signal::Nothing,
         // A count of failures can be part of a result.
@@ -261,6 +270,16 @@ fn signal(path: &str, value: &Value, reason: &str, has_one_phase: bool) -> Signa
         _ if mentions(name, &PROBLEMS) || mentions(name, &ATTEMPTS) => Signal::Nothing,
         _ => Signal::Result,
     }
+}
+
+/// Returns whether a field only reports that an occasional activity is not due, as `UpgradeAvailable=False` and
+/// `backupState: Pending` do. For a kind such as Backup, that activity is the work itself.
+fn is_idle(id: &Id, name: &str, value: &Value) -> bool {
+    let is_occasional =
+        |word: String| ACTIVITIES.contains(&word.trim_end_matches('s')) && !mentions(&id.kind, &[&word]);
+    let is_unavailable = (*value == false || value == "False") && words(name).any(|word| word == "available");
+    let is_waiting = names_phase(name) && mentions(text(value), &["pending", "waiting"]);
+    (is_unavailable || is_waiting) && words(name).any(is_occasional)
 }
 
 /// Returns whether a phase or a reason names a failure, as `InstallFailed` does, and `NoError` does not.
@@ -454,11 +473,73 @@ mod tests {
             ("phase", Some(""), Some("Running"), true),
             ("phase", Some("Paused"), Some("Running"), true),
             ("lastError", Some("conflict"), None, false),
+            ("conditions.Ready", Some("Unknown"), Some("True"), true),
+            ("conditions.UpgradeAvailable", Some("False"), Some("True"), false),
+            ("ready", Some("false"), Some("true"), true),
+            ("error", Some("no route"), None, true),
+            ("clusterState", Some("Failed"), Some("Ready"), true),
+            ("clusterState", Some("Updating"), Some("Ready"), true),
+            ("clusterState", Some("Failed"), Some("Creating"), false),
+            ("backupState", Some("Pending"), Some("Completed"), false),
         ] {
             let [actual, expected] = [actual, expected].map(|value| value.map(|text| format!("{text:?}")));
             let (object, field) = (Id::of(&json!({"apiVersion": "a.io/v1"})), format!("status.{field}"));
             let difference = Symptom::Field { object, field, actual, expected };
-            assert_eq!(is_setback(&difference), is_worse, "{difference:?}");
+            assert_eq!(is_setback(&difference, None), is_worse, "{difference:?}");
+        }
+    }
+
+    /// Returns a state with one custom resource.
+    fn state_of(kind: &str, status: &Value) -> Checkpoint {
+        let object = json!({"apiVersion": "a.io/v1", "kind": kind, "metadata": {"name": "a"}, "status": status});
+        Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }
+    }
+
+    #[test]
+    fn a_new_field_is_a_setback_exactly_if_it_is_a_problem() {
+        let unmet = |reason: &str| json!({"conditions": [{"type": "Deployed", "status": "False", "reason": reason}]});
+        for (status, field, expected) in [
+            (unmet("InstallFailed"), "status.conditions.Deployed", true),
+            (unmet("Disabled"), "status.conditions.Deployed", false),
+            (json!({"syncState": "Pending"}), "status.syncState", true),
+            (json!({"syncState": "Pending", "phase": "Running"}), "status.syncState", false),
+            (json!({"syncState": "Failed", "phase": "Running"}), "status.syncState", true),
+            (json!({"ready": false}), "status.ready", true),
+        ] {
+            let state = state_of("Db", &status);
+            let resource = &state.objects[0];
+            let actual = resource.fields.get(&format!(".{field}")).map(Value::to_string);
+            let difference =
+                Symptom::Field { object: resource.id.clone(), field: field.into(), actual, expected: None };
+            assert_eq!(
+                [is_setback(&difference, Some(&state)), !problems(&state).is_empty()],
+                [expected; 2],
+                "{status}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_occasional_activity_may_be_idle() {
+        let unmet =
+            |name: &str, reason: &str| json!({"conditions": [{"type": name, "status": "False", "reason": reason}]});
+        for (kind, status, expected) in [
+            ("Db", unmet("UpgradeAvailable", "UpToDate"), 0),
+            ("Db", json!({"updatesAvailable": false}), 0),
+            ("Db", json!({"backupState": "Pending"}), 0),
+            ("Db", unmet("UpgradeAvailable", "CheckFailed"), 1),
+            ("Db", unmet("UpgradeComplete", ""), 1),
+            ("Db", unmet("ReplicasAvailable", ""), 1),
+            ("Db", json!({"backupState": "Failed"}), 1),
+            ("Db", json!({"upgradeState": "Upgrading"}), 1),
+            ("Db", json!({"clusterState": "Pending"}), 1),
+            ("DbBackup", json!({"backupState": "Pending"}), 1),
+            ("DbBackup", unmet("BackupAvailable", ""), 1),
+        ] {
+            let states = [state_of(kind, &status)];
+            assert_eq!(problems(&states[0]).len(), expected, "{kind} {status}");
+            assert_eq!(never_ready(&states, Strictness::Strict).len(), expected, "{kind} {status}");
+            assert!(!has_result(&states[0].objects[0]), "{kind} {status}");
         }
     }
 

@@ -165,7 +165,7 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
     let objects = |is_selected: &dyn Fn(&Symptom) -> bool| {
         Vec::from_iter(differences.iter().filter(|it| is_selected(it)).filter_map(Symptom::object).cloned())
     };
-    let mut reporting = objects(&|difference| is_setback(difference) || is_volume_report(difference));
+    let mut reporting = objects(&|difference| is_setback(difference, Some(state)) || is_volume_report(difference));
     reporting.extend(state.volume_warnings.iter().cloned());
     let may_be_intended = |difference: &Symptom| {
         let is_reported = |object: &Id| reporting.iter().any(|resource| may_concern(state, object, resource));
@@ -188,7 +188,7 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
         let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
-        } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference))
+        } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference, Some(state)))
             || keeps_immutable && is_condition(&difference)
             || is_autoscaled
         {
@@ -315,7 +315,7 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
     match (object.builtin_kind(), difference) {
         // A status that merely mentions a volume may also claim that it has grown.
         _ if is_unexpanded(difference, after) => {
-            let failing = all.iter().filter(|it| is_setback(it)).filter_map(Symptom::object);
+            let failing = all.iter().filter(|it| is_setback(it, Some(after))).filter_map(Symptom::object);
             !failing.chain(&after.volume_warnings).any(|resource| may_concern(after, object, resource))
         }
         ("Job", Symptom::Count { actual, expected, .. }) => actual < expected && !runs_job,

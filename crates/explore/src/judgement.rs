@@ -78,7 +78,7 @@ impl Transition<'_> {
                 }
                 _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
                 _ if replaced.iter().any(|loss| loss.explains(&difference)) => Weight::Harm,
-                Some(fault) if !losses.includes(&difference) => weigh(fault, &difference),
+                Some(fault) if !losses.includes(&difference) => weigh(fault, &difference, after),
                 _ => Weight::Harm,
             };
             match weight {
@@ -125,22 +125,24 @@ impl Transition<'_> {
 }
 
 /// Returns the significance of a difference that loses no data.
-fn weigh(fault: &Fault, difference: &Symptom) -> Weight {
+fn weigh(fault: &Fault, difference: &Symptom, state: &Checkpoint) -> Weight {
     let Some(object) = difference.object() else { return Weight::Harm };
     match (fault, difference) {
         // A new version or a new child may need a migration.
         (Fault::Upgrade {} | Fault::DeletedChild { .. }, _) if object.builtin_kind() == "Job" => Weight::Expected,
         (Fault::DeletedChild { .. }, Symptom::Deleted { .. }) => Weight::Expected,
         (_, Symptom::Regenerated { .. }) if fault.deletes(object) => Weight::Expected,
-        (Fault::DeletedChild { .. }, _) if !fault.deletes(object) && may_follow_repair(difference) => Weight::Hint,
+        (Fault::DeletedChild { .. }, _) if !fault.deletes(object) && may_follow_repair(difference, state) => {
+            Weight::Hint
+        }
         _ => Weight::Harm,
     }
 }
 
 /// Returns whether a difference in another object may be a record of a repair, or refer to the new child.
-fn may_follow_repair(difference: &Symptom) -> bool {
+fn may_follow_repair(difference: &Symptom, state: &Checkpoint) -> bool {
     match difference {
-        _ if difference.is_in_status() => !is_setback(difference),
+        _ if difference.is_in_status() => !is_setback(difference, Some(state)),
         Symptom::Field { field, .. } if is_within(field, "metadata.annotations") => true,
         // The operator may restart the Pods that need the new child.
         Symptom::Field { field, expected: None, .. } => field.contains(".metadata.annotations."),

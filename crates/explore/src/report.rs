@@ -292,7 +292,7 @@ pub(crate) fn last_complaint(run: &Recording, id: &Id) -> Option<String> {
 /// Returns the remedy for a wrong state in which a custom resource reports a new problem. Its operator may have declined
 /// the last step on purpose, but one that is stuck looks the same.
 fn refusal(run: &Recording) -> Option<String> {
-    let resource = run.symptoms.iter().find(|symptom| is_setback(symptom))?.object()?;
+    let resource = run.symptoms.iter().find(|symptom| is_setback(symptom, run.checkpoints.last()))?.object()?;
     let complaint = last_complaint(run, resource).map(|text| format!(" ({text})")).unwrap_or_default();
     Some(format!(
         "{resource} reports a problem{complaint}; if the operator declines this change on purpose, \

@@ -719,7 +719,7 @@ impl Search<'_> {
     fn unrepeated(&self, symptom: &Symptom, circumstance: &str) {
         let message = format!("this occurred, but was not confirmed: {symptom} {circumstance}");
         let is_strict = self.runner.rules.strictness == Strictness::Strict;
-        let is_serious = symptom.is_grave() || is_strict && (!symptom.is_in_status() || is_setback(symptom));
+        let is_serious = symptom.is_grave() || is_strict && (!symptom.is_in_status() || is_setback(symptom, None));
         if is_serious { self.doubt(Some(Limit::Unrepeated), message) } else { self.warn(message) }
     }
 }
