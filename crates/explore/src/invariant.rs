@@ -2,7 +2,7 @@
 
 use crate::Error;
 use crate::error::Cause;
-use crate::state::Symptom;
+use crate::state::{Symptom, redact};
 use cel::env::{Env, VariableDecl};
 use cel::interpret::{Limits, Program};
 use cel::library::ExpressionSet;
@@ -131,7 +131,7 @@ impl Monitor {
                     return;
                 }
                 Ok(_) => "the result is not a bool".to_owned(),
-                Err(error) => secrets.redact(&error.to_string()),
+                Err(error) => redact(secrets, &error.to_string()),
             };
             invariant.first_error.get_or_init(|| format!("after {noun} of {name}: {error}"));
         }

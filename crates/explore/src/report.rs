@@ -4,7 +4,7 @@ use crate::evidence::{is_setback, problems};
 use crate::recording::Recording;
 use crate::rig::{Line, ReconcilerError, Rejection, Topic, last_lines, service_account};
 use crate::run::Runner;
-use crate::state::{Id, Passwords, Symptom, mask_paths};
+use crate::state::{Id, Passwords, Symptom, mask_blocks, mask_paths, redact};
 use crate::{Error, Replay};
 use confidential::Redactor;
 use http::StatusCode;
@@ -102,10 +102,11 @@ impl Finding {
         for entry in fs::read_dir(self.trace())? {
             let path = entry?.path();
             if path.to_string_lossy().ends_with(".trace.jsonl") {
-                rewrite_lines(&path, |line| mask_record(line, secrets, passwords))?;
+                write_lines(&path, &read_lossy(&path)?, |line| mask_record(line, secrets, passwords))?;
             }
         }
-        rewrite_lines(&self.log(), |line| passwords.mask(&secrets.redact(line)))
+        let log = read_lossy(&self.log())?;
+        write_lines(&self.log(), &mask_blocks(secrets, &log), |line| passwords.mask(&secrets.redact(line)))
     }
 
     /// Returns the directory of the run's trace, which exists as long as the finding.
@@ -119,22 +120,25 @@ impl Finding {
     }
 }
 
-fn rewrite_lines(path: &Path, rewrite: impl Fn(&str) -> String) -> io::Result<()> {
-    let text = fs::read(path)?;
-    fs::write(path, String::from_iter(String::from_utf8_lossy(&text).lines().map(|line| rewrite(line) + "\n")))
+fn read_lossy(path: &Path) -> io::Result<String> {
+    Ok(String::from_utf8_lossy(&fs::read(path)?).into_owned())
+}
+
+fn write_lines(path: &Path, text: &str, rewrite: impl Fn(&str) -> String) -> io::Result<()> {
+    fs::write(path, String::from_iter(text.lines().map(|line| rewrite(line) + "\n")))
 }
 
 /// Masks the values and messages in one line of a trace. Names lose only `passwords`, because the timeline joins
 /// requests by them.
 fn mask_record(line: &str, secrets: &Redactor, passwords: &Passwords) -> String {
-    let Ok(mut record) = serde_json::from_str::<Value>(line) else { return passwords.mask(&secrets.redact(line)) };
+    let Ok(mut record) = serde_json::from_str::<Value>(line) else { return passwords.mask(&redact(secrets, line)) };
     let mut pending = vec![("", &mut record)];
     while let Some((key, value)) = pending.pop() {
         match value {
             Value::Object(fields) => pending.extend(fields.iter_mut().map(|(key, field)| (key.as_str(), field))),
             Value::Array(items) => pending.extend(items.iter_mut().map(|item| (key, item))),
             Value::String(text) if matches!(key, "old" | "new" | "message" | "warnings") => {
-                *text = passwords.mask(&secrets.redact(&without_cut_string(text, secrets)))
+                *text = passwords.mask(&redact(secrets, &without_cut_string(text, secrets)))
             }
             Value::String(text) if matches!(key, "path" | "pruned") => {
                 *text = passwords.mask(&mask_paths(secrets, text))
@@ -237,7 +241,7 @@ pub(crate) fn unusable(run: &Recording, runner: &Runner<'_>) -> Error {
     let lines = without_stack_frames(last_lines(&run.log(), usize::MAX));
     let output = match lines[lines.len().saturating_sub(MAX_OUTPUT)..].join("\n  ") {
         lines if lines.is_empty() => "The operator printed nothing.".to_owned(),
-        lines => format!("The operator's last output:\n  {}", run.secrets.redact(&lines)),
+        lines => format!("The operator's last output:\n  {}", redact(&run.secrets, &lines)),
     };
     let passwords = runner.passwords.lock();
     Error::Undisturbed { reason: passwords.mask(&reason), output: passwords.mask(&output) }
@@ -302,7 +306,7 @@ fn refusal(run: &Recording) -> Option<String> {
 
 /// Returns the start of a message of the operator on one line, without the values of Secrets.
 fn quoted(run: &Recording, message: &str) -> String {
-    format!("{:.MAX_ERROR$}", run.secrets.redact(message).replace(char::is_control, " "))
+    format!("{:.MAX_ERROR$}", redact(&run.secrets, message).replace(char::is_control, " "))
 }
 
 /// Returns whether a reconciliation of controller-runtime has failed for lack of a CRD.
@@ -316,7 +320,7 @@ pub(crate) fn fails_without_crd(run: &Recording) -> bool {
 /// client sends no request for a kind that discovery does not list.
 pub(crate) fn missing_crds(run: &Recording) -> Option<String> {
     let apis = unmatched_apis(&last_lines(&run.log(), usize::MAX).join("\n"))?;
-    Some(format!("the operator failed to find {}; pass the missing CRDs with --setup", run.secrets.redact(&apis)))
+    Some(format!("the operator failed to find {}; pass the missing CRDs with --setup", redact(&run.secrets, &apis)))
 }
 
 /// Lists the APIs in the errors of apimachinery's RESTMapper. A structured log escapes their quotes.

@@ -226,6 +226,7 @@ mod tests {
             ("redis://:correct-horse@db", "correct-horse"),
             ("Host=db;Password=battery.staple;Port=1", "battery.staple"),
             ("conf: cGFzc3dvcmQ9Y29ycmVjdC1ob3JzZQ", "correct-horse"),
+            ("dXJsPXBvc3RncmVzcWw6Ly9hLWxvbmctbmFtZS1vZi1hLXVzZXI6Y29ycmVj\ndC1ob3JzZUBkYg==", "correct-horse"),
             ("id: zpqwxynmabcdrstu", "zpqwxynmabcdrstu"),
         ] {
             let mut secrets = Redactor::default();

@@ -19,9 +19,35 @@ const MAX_LAYERS: usize = 8;
 /// The number of characters that encode the shortest quote in base64.
 const MIN_ENCODED: usize = 8;
 
+/// The pattern of a line break with the next line's indentation, also as a string literal escapes it.
+const LINE_BREAK: &str = r"(?:\r?\n|(?:\\+r)?\\+n)[ \t]*";
+
+static BREAK: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(LINE_BREAK).ok());
+/// Matches several lines of base64. Encoders wrap them after 60, 64 or 76 characters.
+static BLOCK: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(&format!("(?:[A-Za-z0-9+/_-]{{60,}}{LINE_BREAK})+[A-Za-z0-9+/_-]+={{0,2}}")).ok());
 /// Matches a word that may be in base64. A shorter random one can decode to a text by chance. The match includes dots,
 /// so that no part of a name or a token is decoded by itself.
 static WORD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[A-Za-z0-9+/._-]{14,}={0,2}").ok());
+
+/// Replaces each block of line-wrapped base64 in a text. `replacement` gets the block as it is.
+pub(super) fn replace_blocks(text: &str, replacement: impl Fn(&str) -> String) -> Cow<'_, str> {
+    BLOCK.as_ref().map_or(text.into(), |block| block.replace_all(text, |found: &Captures<'_>| replacement(&found[0])))
+}
+
+/// Returns a block of base64 as one word.
+pub(super) fn joined(block: &str) -> String {
+    BREAK.as_ref().map_or(block.into(), |pattern| pattern.replace_all(block, "")).into_owned()
+}
+
+/// Returns a text in which each block of base64 is one word, if that encodes a text or a gzip file.
+fn unwrapped(text: &str) -> Cow<'_, str> {
+    replace_blocks(text, |block| {
+        let word = joined(block);
+        let content = from_base64(word.trim_end_matches('=').as_bytes());
+        if content.is_some_and(|it| it.starts_with(&GZIP_MAGIC) || as_text(it).is_some()) { word } else { block.into() }
+    })
+}
 
 /// Returns a value as a text, without its layers of encoding. A binary value is in hexadecimal.
 pub(crate) fn printable(bytes: &[u8]) -> Cow<'_, str> {
@@ -63,7 +89,11 @@ impl Decoder {
             // A PEM block is one generated part in either form.
             decoded.filter(|text| !text.starts_with("-----BEGIN ")).unwrap_or_else(|| word[0].to_owned())
         };
-        WORD.as_ref().map_or(text.into(), |word| word.replace_all(text, replacement))
+        match (WORD.as_ref(), unwrapped(text)) {
+            (Some(word), Cow::Borrowed(text)) => word.replace_all(text, replacement),
+            (Some(word), Cow::Owned(text)) => word.replace_all(&text, replacement).into_owned().into(),
+            (None, text) => text,
+        }
     }
 
     fn any_layer(&mut self, bytes: &[u8], layers: usize, test: &dyn Fn(&[u8]) -> bool) -> bool {
@@ -74,6 +104,8 @@ impl Decoder {
         if let Some(content) = self.decompress(bytes) {
             return self.any_layer(&content, layers, test);
         }
+        let text = str::from_utf8(bytes).map(unwrapped);
+        let bytes = text.as_deref().map_or(bytes, str::as_bytes);
         // The punctuation of each alphabet separates the words of the other.
         let words = |signs: [u8; 2]| bytes.split(move |byte| !byte.is_ascii_alphanumeric() && !signs.contains(byte));
         let words = BTreeSet::from_iter(words(*b"+/").chain(words(*b"-_")).filter(|word| word.len() >= MIN_ENCODED));
@@ -147,6 +179,18 @@ mod tests {
                 assert!(!any_layer(&value, &|content| content == b"level=debug"));
             }
         }
+    }
+
+    #[test]
+    fn the_lines_of_a_block_are_decoded_together() {
+        let wrapped = |bytes: &[u8]| STANDARD.encode(bytes).as_bytes().chunks(76).collect::<Vec<_>>().join(&b'\n');
+        let text = String::from_iter((0..40).map(|number| format!("key{number}=value\n")));
+        for value in [wrapped(text.as_bytes()), wrapped(&compressed(text.as_bytes()))] {
+            assert_eq!(printable(&value), text);
+            assert!(any_layer(&value, &|content| content == text.as_bytes()));
+        }
+        let key = wrapped(&[0xff; 200]);
+        assert_eq!(printable(&key).as_bytes(), key);
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! Tells passwords from the other values of Secrets, which are often the names of fields or objects too.
 
+use super::encoding::{joined, replace_blocks};
 use super::is_volatile;
 use confidential::Redactor;
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -43,9 +45,37 @@ pub(crate) fn mask_paths(secrets: &Redactor, text: &str) -> String {
     Passwords::found_in(secrets, text).mask(text)
 }
 
+/// Returns a message without the values of Secrets.
+pub(crate) fn redact(secrets: &Redactor, message: &str) -> String {
+    secrets.redact(&mask_blocks(secrets, message))
+}
+
+/// Masks each block of base64 in which a line break hides a value of a Secret from the redactor.
+pub(crate) fn mask_blocks<'a>(secrets: &Redactor, text: &'a str) -> Cow<'a, str> {
+    replace_blocks(text, |block| {
+        let hides_value = secrets.redact(&joined(block)) != joined(&secrets.redact(block));
+        if hides_value { "***" } else { block }.to_owned()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::prelude::{BASE64_STANDARD, Engine};
+
+    #[test]
+    fn a_line_break_in_base64_does_not_hide_a_value() {
+        let mut secrets = Redactor::default();
+        secrets.note_values(&"Xk93mQ7zLp".into());
+        for (width, line_break) in [(76, "\n"), (76, "\r\n"), (64, "\n    "), (60, r"\n"), (76, r"\\r\\n")] {
+            for (password, is_masked) in [("Xk93mQ7zLp", true), ("not-stored", false)] {
+                // The first line ends within the password.
+                let encoded = BASE64_STANDARD.encode(format!("{}{password}@db", "-".repeat(width / 4 * 3 - 5)));
+                let message = format!("url: \"{}{line_break}{}\"", &encoded[..width], &encoded[width..]);
+                assert_eq!(redact(&secrets, &message), if is_masked { "url: \"***\"" } else { &message });
+            }
+        }
+    }
 
     #[test]
     fn a_path_keeps_the_values_that_are_names() {

@@ -1,7 +1,7 @@
 //! The ways in which a run can differ from its references.
 
 use super::view::shown;
-use super::{Id, is_within, mask_paths};
+use super::{Id, is_within, mask_paths, redact};
 use confidential::Redactor;
 use serde::Serialize;
 use serde_json::Value;
@@ -129,7 +129,7 @@ impl Symptom {
             Symptom::StepFailed { message, .. } => [Some(message), None],
             _ => return,
         };
-        texts.into_iter().flatten().for_each(|text| *text = secrets.redact(text));
+        texts.into_iter().flatten().for_each(|text| *text = redact(secrets, text));
     }
 
     /// Returns the texts that can have the name of an object.
