@@ -24,6 +24,12 @@ const ATTEMPTS: [&str; 8] =
 /// Matches a word of a name in camel case, snake case or capitals.
 static WORD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[A-Z]?[a-z]+|[A-Z]+\b").ok());
 
+/// Matches the statement that a change is not permitted. The error of a failed attempt, such as "cannot connect", is none.
+static REFUSAL: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let change = "(be )?(chang|decreas|disabl|lower|reduc|remov|revert|shr[iu]nk)";
+    Regex::new(&format!("(?i)downgrad|unsupported|not ?(allowed|supported)|(cannot|can't|must not) ?{change}")).ok()
+});
+
 /// The message of one field of a status, in ascending order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Signal {
@@ -183,6 +189,25 @@ pub(crate) fn is_setback(difference: &Symptom, state: Option<&Checkpoint>) -> bo
     let was_ready = Readiness::of(&expected.to_string()) == Readiness::Ready;
     let is_withdrawn = reports_readiness(&path) && (actual == "Unknown" || actual == "" && was_ready);
     id.builtin_kind().is_empty() && (is_withdrawn || is_problem(&actual)) && !is_problem(&expected)
+}
+
+/// Returns the custom resources whose status has begun to state that the operator declines a change. A statement that
+/// was there `before` is about an earlier change.
+pub(crate) fn declining<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet<&'a Id> {
+    let refusals = |object: &Object| {
+        let statements = status(&object.fields).map(|(path, value)| {
+            let [reason, message] = [&object.reasons, &object.messages].map(|texts| texts.get(path));
+            // The name of a condition such as `DowngradeRejected` is a statement only while that is true.
+            let name = Some(path).filter(|_| *value == true || value == "True");
+            let details = [name, reason, message].into_iter().flatten();
+            details.fold(text(value).to_owned(), |statement, detail| format!("{statement} {detail}"))
+        });
+        BTreeSet::from_iter(statements.filter(|statement| REFUSAL.iter().any(|it| it.is_match(statement))))
+    };
+    let resources = after.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
+    let declining = resources
+        .filter(|new| before.objects.iter().any(|old| old.id == new.id && !refusals(new).is_subset(&refusals(old))));
+    declining.map(|object| &object.id).collect()
 }
 
 /// Returns whether the last word of a path names a phase, as in `status.phase` or `status.clusterState`.
@@ -516,6 +541,25 @@ mod tests {
                 [expected; 2],
                 "{status}"
             );
+        }
+    }
+
+    #[test]
+    fn only_a_new_statement_declines_a_change() {
+        let unready = |key: &str, text: &str| json!({"conditions": [{"type": "Ready", "status": "False", key: text}]});
+        let rejected = |status: &str| json!({"conditions": [{"type": "DowngradeRejected", "status": status}]});
+        for (status, expected) in [
+            (unready("message", "the volume cannot be shrunk"), 1),
+            (unready("reason", "VersionNotSupported"), 1),
+            (json!({"phase": "Failed", "message": "refusing to downgrade from 16 to 15"}), 1),
+            (rejected("True"), 1),
+            (rejected("False"), 0),
+            (unready("message", "cannot connect: connection refused"), 0),
+            (unready("reason", "WaitingForPods"), 0),
+        ] {
+            let after = state_of("Db", &status);
+            assert_eq!(declining(&state_of("Db", &json!({})), &after).len(), expected, "{status}");
+            assert!(declining(&after, &after).is_empty(), "{status}");
         }
     }
 

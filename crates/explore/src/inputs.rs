@@ -227,7 +227,7 @@ fn is_volume_report(difference: &Symptom) -> bool {
 
 /// Returns whether the state of `cause` can explain that of `object`: both belong to one custom resource, or `cause`
 /// belongs to none. A claim belongs to the resource whose workload creates or mounts it, even without an owner.
-fn may_concern(state: &Checkpoint, cause: &Id, object: &Id) -> bool {
+pub(crate) fn may_concern(state: &Checkpoint, cause: &Id, object: &Id) -> bool {
     let resources = state.objects.iter().map(|it| &it.id).filter(|id| id.builtin_kind().is_empty());
     let families = resources.map(|id| &state.dependents(&[id].into()) | &[id].into());
     let has = |family: &BTreeSet<&Id>, member: &Id| {

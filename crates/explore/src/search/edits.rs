@@ -239,7 +239,8 @@ impl History<'_> {
         let (coverage, right_steps) = self.judge_edit(case, &actions, &run)?;
         if coverage == Coverage::Inconclusive {
             let edit = &actions[actions.len() - 2];
-            let hint = format!("`{edit}` proves nothing: it fails in a new cluster too, or its result varies");
+            let hint =
+                format!("`{edit}` proves nothing: it fails in a new cluster too, is declined, or its result varies");
             self.search.outcome.lock().hints.insert(hint);
         } else {
             self.search.note_missing_references(&run);

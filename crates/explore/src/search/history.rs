@@ -1,9 +1,9 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{ATTEMPTS, REFERENCES, Search};
-use crate::evidence::{halted, obstacles, problems};
+use crate::evidence::{declining, halted, obstacles, problems};
 use crate::inputs::{self, Differences};
-use crate::recording::Recording;
+use crate::recording::{Course, Recording};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
 use crate::scenario::{Action, Sequence, Step};
@@ -76,6 +76,8 @@ pub(super) enum Comparison {
     },
     /// The worst of some differences that prove nothing, because a resource is unready in a new cluster too.
     Unproved(Symptom),
+    /// The worst of some differences that prove nothing, because the operator declines a generated edit or its revert.
+    Declined(Symptom),
     /// There is no new cluster to compare with.
     Impossible(Failure),
 }
@@ -165,6 +167,7 @@ impl<'a> History<'a> {
                         None => self.note_tolerated(actions, &runs[0], &tolerated),
                     },
                     Comparison::Unproved(symptom) => warn(&symptom, "and a new cluster stays unready"),
+                    Comparison::Declined(symptom) => warn(&symptom, "which the operator declines"),
                     Comparison::Impossible(_) => {}
                 }
                 continue;
@@ -197,6 +200,15 @@ impl<'a> History<'a> {
             },
             Comparison::Unproved(symptom) => {
                 self.search.note_unproved(&symptom, &format!("after `{}`", Sequence::describe(actions)));
+                Judgement::Inconclusive
+            }
+            Comparison::Declined(symptom) => {
+                let steps = Sequence::describe(actions);
+                let message = format!(
+                    "the operator reports that it declines the last change of `{steps}`, so {symptom}; \
+                    reject that change with a validation rule or a webhook"
+                );
+                self.search.doubt(Some(Limit::Unverified), message);
                 Judgement::Inconclusive
             }
             Comparison::Impossible(failure) => Judgement::Impossible(failure),
@@ -286,8 +298,10 @@ impl<'a> History<'a> {
         }
         let is_unproved = |difference: &Symptom| self.search.is_unproved(difference, state, &fresh.states);
         let (unproved, wrong): (Vec<_>, Vec<_>) = wrong.into_iter().partition(is_unproved);
-        Ok(match unproved.into_iter().next() {
-            Some(difference) if wrong.is_empty() => Comparison::Unproved(difference),
+        let (declined, wrong): (Vec<_>, Vec<_>) = wrong.into_iter().partition(|it| is_declined(it, actions, run));
+        Ok(match (unproved.into_iter().next(), declined.into_iter().next()) {
+            (Some(difference), _) if wrong.is_empty() => Comparison::Unproved(difference),
+            (_, Some(difference)) if wrong.is_empty() => Comparison::Declined(difference),
             _ => Comparison::Compared { wrong, tolerated },
         })
     }
@@ -405,6 +419,18 @@ fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
         reference::losses_in(&runs[0], step).is_some_and(|losses| losses.destroyed().next().is_some())
     };
     steps.map(|step| &actions[..step]).filter(move |prefix| inputs::has_history(prefix) || destroys_data(prefix.len()))
+}
+
+/// Returns whether a difference may remain because the operator declines the last of some steps, which is a generated
+/// edit or its revert. The user expects their own steps to work. An operator whose request was rejected has tried.
+fn is_declined(difference: &Symptom, actions: &[Action], run: &Recording) -> bool {
+    let Some(Course { checkpoints: [.., before, after], activities: [.., activity] }) = run.until(actions.len()) else {
+        return false;
+    };
+    let Some(object) = difference.object().filter(|_| !difference.is_grave()) else { return false };
+    actions.iter().any(|action| !action.edits.is_empty())
+        && activity.unresolved.is_empty()
+        && declining(before, after).into_iter().any(|resource| inputs::may_concern(after, object, resource))
 }
 
 /// Returns whether extra objects date from an earlier state in which their owner did not have the problem that it has
