@@ -30,13 +30,23 @@ TLS = ssl.create_default_context(cadata=base64.b64decode(CLUSTER["certificate-au
 
 cache: dict[str, Json] = {}
 work: queue.Queue[str] = queue.Queue()
+last_exchanges: dict[int, tuple[http.client.HTTPSConnection, http.client.HTTPResponse]] = {}
+
+
+def connect() -> http.client.HTTPSConnection:
+    """Reuses the thread's connection if its last response was read, because a handshake for each poll is expensive."""
+    last = last_exchanges.pop(threading.get_ident(), None)
+    if last and last[1].isclosed():
+        return last[0]
+    return http.client.HTTPSConnection(CLUSTER["server"].removeprefix("https://"), context=TLS)
 
 
 def send(method: str, path: str, body: Json | None = None, tolerated: int = 0) -> http.client.HTTPResponse:
-    connection = http.client.HTTPSConnection(CLUSTER["server"].removeprefix("https://"), context=TLS)
+    connection = connect()
     headers = {"Authorization": f"Bearer {CONFIG['users'][0]['user']['token']}", "Content-Type": "application/json"}
-    connection.request(method, path, json.dumps(body) if body else None, headers | {"Connection": "close"})
+    connection.request(method, path, json.dumps(body) if body else None, headers)
     response = connection.getresponse()
+    last_exchanges[threading.get_ident()] = (connection, response)
     if response.status >= 300 and response.status != tolerated:
         raise OSError(f"{method} {path}: {response.status}")
     return response

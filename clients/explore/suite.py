@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Tests `stanchion explore` on the operators in this directory. $STANCHION is the binary; arguments select tests."""
+"""Tests `stanchion explore` on the operators in this directory. $STANCHION is the binary."""
 
+import argparse
 import json
 import os
 import re
@@ -780,13 +781,13 @@ def test_an_assertion_runs_after_a_repair(work: Path) -> None:
 
 
 def test_an_object_that_an_edit_adds_must_not_outlive_its_resource(work: Path) -> None:
-    arguments = ["--operator=./credentials.py backs-up", "--oracle=history,deletion", "--edits=1", "--time=3m", "small.yaml"]
+    arguments = ["--operator=./credentials.py backs-up", "--oracle=history,deletion", "--edits=1", "small.yaml"]
     expect(explore(work, 1, *arguments).stdout, "ConfigMap default/db-backup is left behind without any fault")
 
 
 def delete_after_edit(work: Path, code: int, bugs: str, *steps: str) -> str:
     """Runs settings.py with one edit, which sets two replicas, and with a deletion after it."""
-    arguments = [with_switches(work), f"--operator=./settings.py {bugs}", "--oracle=history,deletion", "--edits=1", "--time=3m"]
+    arguments = [with_switches(work), f"--operator=./settings.py {bugs}", "--oracle=history,deletion", "--edits=1"]
     result = explore(work, code, *arguments, *steps, "small.yaml")
     return result.stdout + result.stderr
 
@@ -998,7 +999,12 @@ def passes(test: Callable[[Path], None]) -> bool:
 
 
 if __name__ == "__main__":
-    tests = [test for name, test in list(globals().items()) if name.startswith("test_") and any(it in name for it in sys.argv[1:] or [""])]
-    results = list(ThreadPoolExecutor(3).map(passes, tests))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("words", nargs="*", default=[""], help="run the tests whose names contain one of these")
+    parser.add_argument("--part", nargs=2, type=int, default=[1, 1], metavar=("NUMBER", "COUNT"), help="run one of COUNT parts of those tests")
+    options = parser.parse_args()
+    number, count = options.part
+    tests = [test for name, test in list(globals().items()) if name.startswith("test_") and any(word in name for word in options.words)]
+    results = list(ThreadPoolExecutor(2).map(passes, tests[number - 1 :: count]))
     print(f"# {sum(results)} passed, {results.count(False)} failed")
     sys.exit(not all(results))

@@ -68,6 +68,8 @@ CONTROL_PLANE = "etcd kube-apiserver kube-controller-manager"
 # that neither of those sends, compared by verb, resource, query parameters and the fields of the body.
 MIDDLE_KUBECTLS = {"kinds": ("1.32", "1.31"), "nodes": ("1.32",), "rollout": ("1.32",)}
 SHELL_FIXTURE = "clients/lib.sh"
+# As one job, the suite of `stanchion explore` would reach the time limit.
+EXPLORE_PARTS = 6
 
 
 class Catalog:
@@ -165,7 +167,8 @@ class Catalog:
         model = "clients/install/with helm 4 clients/helmchart/model.py"
         yield self.client("helm-releases/model", model, "clients/helmchart crates/simulator/helm", SERVER, CLIENTS)
         yield self.client("kubevela/recorded", "compat/kubevela replay", "compat/kubevela compat/applications compat/differential", APPLICATIONS)
-        yield self.client("explore", "clients/explore/suite.py", "clients/explore", ("explore",))
+        for part in range(1, EXPLORE_PARTS + 1):
+            yield self.client(f"explore/{part}", f"clients/explore/suite.py --part {part} {EXPLORE_PARTS}", "clients/explore", ("explore",))
 
     def clients(self) -> Iterator[Job]:
         venv = f"{CLIENTS} python3-venv"

@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 
 from .job import Job, Result
-from .scheduler import Process
+from .scheduler import TIMEOUT_SECONDS, Process
 
 SILENCE_SECONDS = 20
 PASSED_LINE = re.compile(r"ok - |test .* \.\.\. ok$")
@@ -46,6 +46,8 @@ class Report:
         for name, result in self.results.items():
             if result.failed:
                 self.show(f"failed  {name}\n{excerpt(result.log)}")
+            elif result.wall_seconds > TIMEOUT_SECONDS / 2:
+                self.show(f"slow    {name} took {result.wall_seconds:.0f} of {TIMEOUT_SECONDS} s; split it, or a slower machine will stop it")
         for note in notes:
             self.show(note)
         failed = sum(result.failed for result in results)

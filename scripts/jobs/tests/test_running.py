@@ -54,6 +54,14 @@ class Running(unittest.TestCase):
         self.assertEqual(result.failed, 1)
         self.assertIn("stopped after", result.log)
 
+    def test_a_job_that_nears_the_time_limit_is_named(self):
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            report = Report(2, is_strict=True)
+            report.finished(job("long"), Result(1, 0, wall_seconds=scheduler.TIMEOUT_SECONDS * 0.6))
+            report.finished(job("short"), Result(1, 0, wall_seconds=scheduler.TIMEOUT_SECONDS * 0.4))
+            self.assertTrue(report.conclude([]))
+        self.assertEqual([line.split()[1] for line in output.getvalue().splitlines() if line.startswith("slow")], ["long"])
+
     def test_the_caller_can_stop_the_other_jobs(self):
         self.assertEqual(list(run(job("slow", "sleep 600"), job("fails", "exit 1"), continues=False)), ["fails"])
 
