@@ -303,8 +303,15 @@ pub(crate) fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> 
         // A slash in a password ends the authority early, which then has no valid port.
         let is_cut =
             authority.rsplit_once(':').is_some_and(|(_, port)| !port.contains('@') && port.parse::<u16>().is_err());
-        let authority = if is_cut { url } else { authority };
-        let credentials = authority.rsplit_once('@')?.0;
+        let last = url.rsplit_once('@');
+        // The start of such a password can also look like a port or a host. A digest and a version look like no domain.
+        let precedes_domain = last.is_some_and(|(before, after)| {
+            let suffix = after.split(['/', ':']).next().and_then(|host| Some(host.rsplit_once('.')?.1));
+            authority.contains(':')
+                && !before.ends_with('/')
+                && suffix.is_some_and(|it| it.starts_with(char::is_alphabetic))
+        });
+        let credentials = if is_cut || precedes_domain { last } else { authority.rsplit_once('@') }?.0;
         let public = if text[..at].ends_with("ssh") { credentials.find(':')? + 1 } else { 0 };
         Some(start + public..start + credentials.len())
     })
@@ -319,6 +326,7 @@ fn query_values(text: &str) -> impl Iterator<Item = Range<usize>> {
     });
     in_urls.filter_map(move |(at, _)| {
         let parameter = text[at + 1..].split(|character| is_boundary(character) || character == '&').next()?;
+        let parameter = parameter.trim_end_matches([')', ',', ';']);
         let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
         let end = at + 1 + parameter.len();
         // A question about a path can be followed by punctuation.
@@ -634,10 +642,26 @@ mod tests {
     }
 
     #[test]
+    fn a_password_with_a_slash_is_masked_whatever_it_starts_with() {
+        for password in ["abc/xyz", "1234/xyz", "ab@cd/xyz"] {
+            let message = mask_values(&format!("https://bot:{password}@charts.example/db"), Value::Null);
+            assert_eq!(message, "https://(masked)@charts.example/db");
+        }
+        for url in ["oci://a.example:5000/db@sha256:ab", "https://a.example:80/db@v1.2", "https://a.example:80/@b.c/d"]
+        {
+            assert_eq!(mask_values(url, Value::Null), url);
+        }
+    }
+
+    #[test]
     fn the_query_of_a_url_is_masked_except_for_its_revision() {
         let message =
             mask_values("https://git.example/raw?ref=main&token=glpat-1&k3y is remote; use a.yaml?", Value::Null);
         assert_eq!(message, "https://git.example/raw?ref=main&token=(masked)&(masked) is remote; use a.yaml?");
+        assert_eq!(
+            mask_values("(see https://a.example/b?k=v), or", Value::Null),
+            "(see https://a.example/b?k=(masked)), or"
+        );
         let question = "did you mean apps/web?; no root is known to deploy it";
         assert_eq!(mask_values(question, Value::Null), question);
     }
