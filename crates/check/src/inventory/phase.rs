@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub(crate) enum Phase {
     Install,
     Upgrade,
-    /// The upgrade after that one. It has only the objects that differ because of `.Release.Revision` or `now`.
+    /// The upgrade after that one. It has only the objects that differ because of its revision, time or commit.
     NextRevision,
 }
 

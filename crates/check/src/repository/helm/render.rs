@@ -4,15 +4,14 @@ use super::flow::ClusterFact;
 use super::revision::Clock;
 use super::stage::{self, Stager};
 use super::{
-    Location, Release, Values, actions, capabilities, contents, failure, kustomized, locate, lookup, record, remote,
-    revision,
+    Location, Release, Values, capabilities, contents, failure, kustomized, locate, lookup, record, remote, revision,
 };
 use crate::coverage::Gap;
 use crate::credentials;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, qualified_name};
 use crate::inventory::phase::Phase;
-use crate::inventory::{Opaque, Packaging, Tool, has_keep_policy};
+use crate::inventory::{Opaque, Tool, has_keep_policy};
 use crate::repository::fields::{add_metadata, entries, list};
 use crate::repository::process::RunError;
 use crate::repository::{Build, Context, cache, kustomize, paths, targets, tool_of};
@@ -101,12 +100,12 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             installed,
             ..Rendering::new(context, release, version, release.upgrade_flags.as_ref().unwrap_or(&release.flags))
         };
-        let simulated = reads_cluster.then(|| upgrade(2, Some(&installed[..])).locate().ok()).flatten();
+        let simulated = reads_cluster.then(|| upgrade(revision::UPGRADE, Some(&installed[..])).locate().ok()).flatten();
         let live = simulated.is_some().then_some(&installed[..]);
         let is_exact = !reads_cluster || live.is_some();
         if release.upgrade_flags.is_some()
-            && let Some(mut upgraded) =
-                simulated.or_else(|| variant(upgrade(2, None), "as an upgrade", Opaque::Upgrade, &mut build))
+            && let Some(mut upgraded) = simulated
+                .or_else(|| variant(upgrade(revision::UPGRADE, None), "as an upgrade", Opaque::Upgrade, &mut build))
         {
             for manifest in upgraded.manifests.iter_mut().filter(|_| is_random && is_exact) {
                 manifest.regenerated = other_values(manifest, &installed);
@@ -125,7 +124,7 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         }
         if reads_revision {
             let clock = context.sources.reviews.then_some(Clock::Later);
-            add_next_revision(Rendering { clock, ..upgrade(3, live) }, &mut build);
+            add_next_revision(Rendering { clock, ..upgrade(revision::NEXT, live) }, &mut build);
         }
         if !unknown_apis.is_empty() {
             let apis = unknown_apis.iter().map(|entry| format!("--api-versions={entry}"));
@@ -416,9 +415,7 @@ impl<'a> Rendering<'a> {
         self.reads_version = reads.reads_version;
         if self.inspects_record && (context.sources.reviews || !context.previous.is_empty()) {
             let defaults = release.file_of_chart(context, "values.yaml").unwrap_or_default();
-            let calls_now = |(_, text): &(String, String)| actions::calls(text, |function| function == "now");
-            self.reads_revision = revision::is_read(release, &defaults, &templates)
-                || context.sources.reviews && templates.iter().any(calls_now);
+            self.reads_revision = revision::is_read(release, &defaults, &templates, context.sources.reviews);
         }
         if release.packaging.is_some() && self.inspects_chart {
             self.build.chart_inputs.insert(self.digest(&staged, &layers));
@@ -487,8 +484,9 @@ impl<'a> Rendering<'a> {
             missing: &mut self.missing,
         };
         stager.stage(chart, &staged, &[])?;
-        if let Some(metadata) = self.release.packaging.as_ref().and_then(Packaging::build_metadata) {
-            stage::set_build_metadata(&staged.join("Chart.yaml"), metadata)?;
+        let is_later = self.revision == Some(revision::NEXT);
+        if let Some(metadata) = self.release.packaging.as_ref().and_then(|it| it.build_metadata(is_later)) {
+            stage::set_build_metadata(&staged.join("Chart.yaml"), &metadata)?;
         }
         if staged.join("values.yaml").is_file() {
             // The staged file is a link to the user's.

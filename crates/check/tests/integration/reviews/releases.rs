@@ -124,6 +124,19 @@ fn a_new_rejection_is_a_warning_even_if_a_value_is_unknown() {
 
 #[test]
 #[ignore = "needs helm"]
+fn an_upgrade_has_the_next_commit_in_the_version_of_its_chart() {
+    let job = JOB.replace("template: {", "template: {metadata: {annotations: {v: '{{ .Chart.Version }}'}}, ");
+    for (strategy, is_rejected) in [("Revision", true), ("ChartVersion", false)] {
+        let release = RELEASE.replace("Revision", strategy);
+        let files = [CHART, ("release.yaml", &release), (TEMPLATE, &job)];
+        let report = review(&files, &[("release.yaml", &format!("{release}  values: {{a: b}}"))]);
+        expect(&report, "field is immutable", is_rejected);
+        expect(&review(&files, &[]), r#""changes":[]"#, true);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn an_upgrade_has_the_next_revision() {
     let upgraded = format!("{RELEASE}  values: {{a: b}}");
     let job = JOB.replace("template: {", "template: {metadata: {annotations: {r: '{{ .Release.Revision }}'}}, ");
