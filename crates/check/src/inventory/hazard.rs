@@ -70,8 +70,7 @@ impl Entry<'_> {
         {
             return Some(Hazard::DeletionOnFailure(cause));
         }
-        let is_replaced = deployer.update_method(manifest) == Method::Replace
-            || deployer.may_replace_in_upgrades() && deployer.applies_by_default.is_none();
+        let is_replaced = deployer.update_method(manifest) == Method::Replace || deployer.may_replace_in_upgrades();
         let lacks = |key| object.at(&["spec", key]).is_none();
         let cause = match manifest.kind() {
             "PersistentVolumeClaim" if given(object, &["spec", "volumeName"]).is_none() => "once it is bound",

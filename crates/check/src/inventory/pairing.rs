@@ -128,6 +128,13 @@ impl<'a> Pairing<'a> {
         self.synced.contains(&(&new.site, new.name.as_str()))
     }
 
+    /// Returns whether the change installs a release with a Flux that is known to use server-side apply. An existing release
+    /// keeps the method of its installation, which may have been by an earlier Flux.
+    pub fn installs_with_apply(&self, release: &Deployer, previous: &'a [Arc<Deployer>]) -> bool {
+        let is_same = |old: &'a Arc<Deployer>| old.name == release.name && *self.site(old) == release.site;
+        release.applies_by_default == Some(true) && !previous.iter().any(is_same)
+    }
+
     /// Returns whether the previous entry at a position has a current version.
     pub fn is_paired(&self, position: usize) -> bool {
         self.paired.contains(&position)

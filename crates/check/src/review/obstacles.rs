@@ -51,7 +51,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         warnings.extend(before.and_then(|before| lost_substitution(before, entry)));
         if before.is_none() {
             warnings.extend(moved_ciphertext(review, entry));
-            warnings.extend(standing_hazard(entry));
+            warnings.extend(standing_hazard(review, entry));
             warnings.extend(prerequisites::unconsumed_claim(review, entry));
         }
         warnings.extend(absent_namespace(entry, &mut namespaces));
@@ -257,9 +257,15 @@ fn is_ciphertext(Entry { manifest, deployer, .. }: &Entry) -> bool {
 }
 
 /// Reports the hazard of a new object. The comparison reports that of an existing one as a loss.
-fn standing_hazard(added: &Entry) -> Option<String> {
+fn standing_hazard(review: &Review, added: &Entry) -> Option<String> {
     let name = &added.deployer.name;
     Some(match added.added_hazard(None)? {
+        Hazard::Rejection(_)
+            if added.deployer.may_replace_in_upgrades()
+                && review.pairing.installs_with_apply(added.deployer, review.old.deployers) =>
+        {
+            return None;
+        }
         Hazard::Rejection(cause) => format!("{name} replaces it in each later rollout, which fails {cause}"),
         _ if loss::data_of(added).is_none() => return None,
         Hazard::DeletionOnFailure(cause) => format!("a later rollout of {name} can delete its data: {cause}"),

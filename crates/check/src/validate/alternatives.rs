@@ -156,12 +156,7 @@ impl<'a> Reviewed<'a> {
         let is_of_user = |position: usize| {
             self.entries[position].deployer.tool == Tool::User && self.entries[position].is_applied_by_helm()
         };
-        // An upgrade keeps the method of the installation, which may have been by an earlier Flux.
-        let is_proven = |position: usize| {
-            let release = self.entries[position].deployer;
-            let is_same = |old: &'a Arc<Deployer>| old.name == release.name && *self.pairing.site(old) == release.site;
-            release.applies_by_default.is_some() && !self.old_deployers.iter().any(is_same)
-        };
+        let is_proven = |it: usize| self.pairing.installs_with_apply(self.entries[it].deployer, self.old_deployers);
         let alternative = |is_selected: &dyn Fn(usize) -> bool, is_certain: bool, condition: &str| Alternative {
             server: self.changed_part(server, |position| is_selected(position) && is_open(position)),
             variation: Variation { method: Some(Method::ServerSide), ..Variation::default() },

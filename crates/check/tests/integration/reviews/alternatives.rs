@@ -37,6 +37,8 @@ fn a_forced_upgrade_replaces_objects_only_without_server_side_apply() {
         let flux = instance(&format!("distribution: {{version: {version}}}"));
         let (cluster, release) = (with_variables(&flux), [("apps/b.yaml", &*forced), CHART, (TEMPLATE, CLAIM)]);
         expect(&review(&cluster, &release), "fails once it is bound", is_hazard);
+        let installed = [&cluster[..], &release, &[(TEMPLATE, CONFIG_MAP)]].concat();
+        expect(&review(&installed, &release), "fails once it is bound", true);
         let report = review(&[cluster, release].concat(), &[(TEMPLATE, &CLAIM.replace("1Gi", "2Gi"))]);
         assert_eq!(severities(&report, "also removes the fields"), [severity], "{version}: {report}");
         let report = review(&[&cluster[..], &release, &[("apps/b.yaml", RELEASE)]].concat(), &release);
