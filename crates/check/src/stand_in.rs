@@ -8,9 +8,12 @@ use crate::input::{is_crd, path};
 use crate::sandbox::{Mode, Verdict};
 use crate::unknown::{Location, NOTE, child, contains_placeholder, has_placeholder, locations, placeholders, rewrite};
 use object::Value;
+use std::collections::HashSet;
 
 /// Decoding reports few errors at a time, so an object can need many attempts.
 const MAX_ATTEMPTS: usize = 64;
+const FIRST_NODE_PORT: i64 = 30_000;
+const NODE_PORTS: i64 = 2_768;
 /// Two texts of each format that a required field commonly has. The last two formats are JSON, and JSON in base64.
 const EXAMPLES: [[&str; 2]; 7] = [
     ["192.0.2.1", "192.0.2.2"],
@@ -40,11 +43,12 @@ pub(crate) fn validate(
         let advance = |field: &mut Field| {
             faults.iter().find(|(path, _)| field.is_rejected_at(path)).is_some_and(|(_, error)| field.advance(error))
         };
-        if fields.iter_mut().map(advance).filter(|has_advanced| *has_advanced).count() == 0 {
-            break;
+        let has_advanced = fields.iter_mut().map(advance).filter(|has_advanced| *has_advanced).count() > 0;
+        if !has_advanced {
+            let Some(better) = reconcile(object, &fields, &verdict, |it| submit(it, Mode::DryRun)) else { break };
+            fields = better;
         }
-        attempt = object.clone();
-        fields.iter().for_each(|field| field.apply(&mut attempt));
+        attempt = fill(object, &fields);
         verdict = submit(&attempt, mode);
     }
     if fields.iter().any(|field| field.guess().is_some()) {
@@ -74,7 +78,7 @@ pub(crate) fn validate(
         };
         causes.into_iter().map(|field| field.matters = true).count() == 0
     });
-    if verdict.diagnostics.iter().all(|diagnostic| diagnostic.severity != Severity::Error || is_follow_up(diagnostic)) {
+    if errors(&verdict).all(is_follow_up) {
         verdict.diagnostics.retain(|diagnostic| !is_follow_up(diagnostic));
     }
     let mut names: Vec<&str> = Vec::new();
@@ -85,6 +89,47 @@ pub(crate) fn validate(
     let cause = if changed.iter().any(|field| field.matters) { Cause::UnknownUpdate } else { Cause::Other };
     verdict.diagnostics.extend(names.first().map(|first| note(first).caused_by(cause)));
     verdict
+}
+
+fn fill(object: &Value, fields: &[Field]) -> Value {
+    let mut filled = object.clone();
+    fields.iter().for_each(|field| field.apply(&mut filled));
+    filled
+}
+
+/// Returns stand-ins that remove an error and add none. One that is valid by itself can conflict with a nearby field, as a
+/// limit does with a request.
+fn reconcile(
+    object: &Value,
+    fields: &[Field],
+    verdict: &Verdict,
+    submit: impl Fn(&Value) -> Verdict,
+) -> Option<Vec<Field>> {
+    let conflicts =
+        errors(verdict).filter(|error| error.cause != Cause::RejectedUpdate && !error.cause.is_unknown_field());
+    let paths = Vec::from_iter(conflicts.map(|error| subject(error, object, fields)));
+    let is_suspect = |field: &Field| !field.is_name() && paths.iter().any(|path| field.is_near(path));
+    let trials = [StandIn::Number, StandIn::Distinct, StandIn::Absent].into_iter().flat_map(|stand_in| {
+        // Leaving out a text would excuse a field that is forbidden whatever its value.
+        let may_replace =
+            |old: StandIn| old != stand_in && (old != StandIn::Placeholder || stand_in != StandIn::Absent);
+        let all = Vec::from_iter(
+            (0..fields.len()).filter(|it| is_suspect(&fields[*it]) && may_replace(fields[*it].stand_in)),
+        );
+        let mut groups = Vec::from_iter(all.iter().map(|position| vec![*position]));
+        groups.extend((all.len() > 1).then_some(all));
+        groups.into_iter().map(move |group| {
+            let mut trial = fields.to_vec();
+            group.into_iter().for_each(|it| (trial[it].stand_in, trial[it].matters) = (stand_in, true));
+            trial
+        })
+    });
+    let messages = |verdict: &Verdict| HashSet::<String>::from_iter(errors(verdict).map(|error| error.message.clone()));
+    let before = messages(verdict);
+    trials.take(MAX_ATTEMPTS).find(|trial| {
+        let after = messages(&submit(&fill(object, trial)));
+        after.len() < before.len() && after.is_subset(&before)
+    })
 }
 
 /// Removes the faults that an object has only with its guessed texts. A rejected update is judged by its changed fields.
@@ -107,8 +152,11 @@ pub(crate) fn is_follow_up(error: &Diagnostic) -> bool {
 
 /// Returns the paths of the rejected fields, with the messages.
 fn faults(verdict: &Verdict, object: &Value, fields: &[Field]) -> Vec<(Vec<String>, String)> {
-    let errors = verdict.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error);
-    errors.map(|error| (subject(error, object, fields), error.message.clone())).collect()
+    errors(verdict).map(|error| (subject(error, object, fields), error.message.clone())).collect()
+}
+
+fn errors(verdict: &Verdict) -> impl Iterator<Item = &Diagnostic> {
+    verdict.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error)
 }
 
 /// Returns the path of a diagnostic's field. An error of `oneOf` or `anyOf` has it only in the message. If the server has copied
@@ -166,9 +214,12 @@ enum StandIn {
     Example(usize),
     /// Nothing fits. The field is left out again, because a decoding error would hide all other faults.
     Exhausted,
+    /// A large number that is valid as any port, and differs between unknown values. Only [`reconcile`] selects it.
+    Distinct,
 }
 
 /// A field whose value or key is unknown.
+#[derive(Clone)]
 struct Field {
     path: Vec<String>,
     name: String,
@@ -182,6 +233,16 @@ struct Field {
 }
 
 impl Field {
+    /// Returns whether it identifies the object, and so keeps its placeholder.
+    fn is_name(&self) -> bool {
+        self.name == "metadata.name"
+    }
+
+    /// Returns whether a path is below its parent or its grandparent.
+    fn is_near(&self, path: &[String]) -> bool {
+        self.shared_steps(path) >= self.path.len().saturating_sub(2).max(1)
+    }
+
     /// Returns whether the rejection of a path may be about it. That of an item often names only its list.
     fn is_rejected_at(&self, path: &[String]) -> bool {
         self.shared_steps(path) == self.path.len()
@@ -201,7 +262,7 @@ impl Field {
             self.supported = listed.split('"').skip(1).step_by(2).map(str::to_owned).collect();
         }
         self.stand_in = match self.stand_in {
-            _ if self.name == "metadata.name" => return false,
+            _ if self.is_name() => return false,
             StandIn::Placeholder => StandIn::Number,
             StandIn::Number => StandIn::Boolean,
             StandIn::Boolean => StandIn::Absent,
@@ -209,7 +270,7 @@ impl Field {
             StandIn::Absent => StandIn::Example(0),
             StandIn::Example(index) if index + 1 < EXAMPLES.len() => StandIn::Example(index + 1),
             StandIn::Supported | StandIn::Example(_) => StandIn::Exhausted,
-            StandIn::Exhausted => return false,
+            StandIn::Exhausted | StandIn::Distinct => return false,
         };
         true
     }
@@ -230,7 +291,7 @@ impl Field {
     /// Returns other values than its stand-in that the server may accept.
     fn others(&self) -> Vec<Value> {
         match self.stand_in {
-            StandIn::Number => vec![Value::Int(2), "500m".into()],
+            StandIn::Number | StandIn::Distinct => vec![Value::Int(2), "500m".into()],
             StandIn::Boolean => vec![Value::Bool(false)],
             StandIn::Example(index) => vec![EXAMPLES[index][1].into()],
             StandIn::Absent | StandIn::Supported => self.supported.iter().map(|text| text.as_str().into()).collect(),
@@ -251,6 +312,10 @@ impl Field {
         let value = match self.stand_in {
             StandIn::Placeholder => return,
             StandIn::Number => Some(Value::Int(1)),
+            StandIn::Distinct => {
+                let hash = self.text.bytes().fold(0, |hash, byte| (hash * 31 + i64::from(byte)) % NODE_PORTS);
+                Some(Value::Int(FIRST_NODE_PORT + hash))
+            }
             StandIn::Boolean => Some(Value::Bool(true)),
             StandIn::Absent | StandIn::Exhausted => None,
             StandIn::Supported | StandIn::Example(_) => self.guess().map(Value::from),
@@ -278,7 +343,7 @@ impl Field {
             return true;
         }
         let is_parent = shared == path.len();
-        let is_neighbour = self.stand_in != StandIn::Placeholder && shared + 2 >= self.path.len();
+        let is_neighbour = self.stand_in != StandIn::Placeholder && self.is_near(path);
         let key = self.path.iter().rfind(|step| step.parse::<usize>().is_err()).map_or("", String::as_str);
         let detail = diagnostic.message.strip_prefix(&diagnostic.field).unwrap_or(&diagnostic.message);
         let mentions_key = detail.split(|c: char| !c.is_alphanumeric()).any(|word| word.eq_ignore_ascii_case(key))

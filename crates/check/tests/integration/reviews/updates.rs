@@ -370,6 +370,35 @@ fn an_unknown_value_does_not_hide_the_rest_of_an_update() {
 
 #[test]
 #[ignore = "needs kubectl"]
+fn a_stand_in_agrees_with_the_fields_beside_it() {
+    let container = |fields: &str| DEPLOYMENT.replace("image: web", &format!("image: web, {fields}"));
+    let policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: a},
+ spec: {podSelector: {matchLabels: {image: web}}, ingress: [{ports: [{port: '${V}', endPort: 9000}]}]}}";
+    let autoscaler =
+        "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: a, labels: {image: web}},
+ spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, minReplicas: 3, maxReplicas: '${V}'}}";
+    for object in [
+        &container("resources: {requests: {memory: 1Gi}, limits: {memory: '${V}'}}"),
+        &container("resources: {requests: {cpu: '${V}'}, limits: {cpu: 500m}}"),
+        &container("ports: [{containerPort: '${V}'}, {containerPort: '${W}'}, {containerPort: '${V}${W}'}]"),
+        policy,
+        autoscaler,
+    ] {
+        let report = review(&with_variables(object), &[("apps/a.yaml", &object.replace("image: web", "image: shop"))]);
+        expect(&report, r#""severity":"error""#, false);
+        expect(&report, r#""severity":"warning""#, false);
+    }
+    for (object, fault) in [
+        (&*container("resources: {requests: {memory: 1Gi, cpu: 2}, limits: {memory: '${V}', cpu: 1}}"), "cpu limit"),
+        (&policy.replace("9000", "90000"), "endPort"),
+    ] {
+        let report = review(&with_variables(CONFIG_MAP), &[("apps/b.yaml", object)]);
+        assert_eq!(severities(&report, fault), ["error"], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
 fn an_update_is_unchecked_if_no_stand_in_fits_its_previous_version() {
     let old = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: 'system-${V}'}, value: 1, description: old}";
     let report = review(&with_variables(old), &[("apps/a.yaml", &old.replace("old", "new"))]);
