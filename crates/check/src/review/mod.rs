@@ -1,6 +1,7 @@
 //! The review of a change: the objects that each cluster will add, change, recreate and delete.
 
 mod base;
+mod ciphertext;
 mod comparison;
 mod derivation;
 pub(crate) mod diff;
@@ -9,7 +10,9 @@ mod fate;
 mod handover;
 mod harmless;
 pub(crate) mod loss;
+mod namespaces;
 mod obstacles;
+mod ownership;
 mod prerequisites;
 mod project;
 mod public;

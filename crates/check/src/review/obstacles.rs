@@ -1,21 +1,18 @@
 //! The reasons why a deployer or a workload fails after a change, although the server accepts each of its objects.
 
+use super::ciphertext::{is_ciphertext, moved_ciphertext};
 use super::edits::changed_fields;
 use super::fate::Successors;
 use super::project::Projects;
 use super::waits::{self, Waits};
 use super::watched::Watched;
-use super::{Change, Review, diff, is_accepted, loss, names, prerequisites, volumes};
+use super::{Change, Review, diff, is_accepted, loss, names, namespaces, ownership, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::{is_crd, type_of};
-use crate::inventory::{
-    Deployer, Entry, Extent, Hazard, Method, Retained, Site, Tool, Update, has_argo_option, has_flux_option,
-};
+use crate::inventory::{Deployer, Entry, Hazard, Method, Retained, Tool, Update, has_argo_option, has_flux_option};
 use crate::proof::{Doubt, Judgement};
-use crate::repository::fields::{entries, given, is_true, text};
-use crate::unknown::{CIPHERTEXT, has_placeholder};
-use base64::prelude::{BASE64_STANDARD, Engine};
+use crate::repository::fields::{given, text};
+use crate::unknown::has_placeholder;
 use object::Value;
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -27,7 +24,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
     for (position, entry) in review.new.entries.iter().enumerate() {
         copies.entry((&entry.deployer.site, review.identity(entry))).or_default().push(position);
     }
-    let mut namespaces = known_namespaces(review);
+    let mut known_namespaces = namespaces::known(review);
     let [old_waits, waits] = [review.old, review.new].map(|revision| Waits::new(revision.deployers));
     let mut late = prerequisites::late(review, &waits);
     let quotas = Vec::from_iter(review.new.entries.iter().filter(|entry| entry.manifest.kind() == "ResourceQuota"));
@@ -54,7 +51,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             warnings.extend(standing_hazard(review, entry));
             warnings.extend(prerequisites::unconsumed_claim(review, entry));
         }
-        warnings.extend(absent_namespace(entry, &mut namespaces));
+        warnings.extend(namespaces::absent(entry, &mut known_namespaces));
         warnings.extend(late.remove(&position));
         if is_ciphertext(entry) && !before.is_some_and(is_ciphertext) {
             warnings
@@ -75,7 +72,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             let cause = "it deploys itself, and its previous settings no longer build it, so this change never arrives";
             warnings.push(format!("{cause}; keep the previous files until it has the new settings"));
         }
-        let conflict = ownership_conflict(review, successors, before, entry, copies);
+        let conflict = ownership::conflict(review, successors, before, entry, copies);
         let of_gap = if review.settings.require_coverage { Severity::Warning } else { Severity::Note };
         let quota = unchecked_quota(&quotas, before, entry).map(|message| (of_gap, message));
         for (severity, message) in
@@ -151,43 +148,6 @@ fn unchecked_quota(quotas: &[&Entry], before: Option<&Entry>, after: &Entry) -> 
         .then(|| format!("not checked: whether the namespace stays within ResourceQuota {quota}"))
 }
 
-/// Returns the namespaces that each cluster creates or used before. A cluster that creates none gets them elsewhere, and
-/// is left out.
-fn known_namespaces<'a>(review: &Review<'a>) -> HashMap<&'a Site, HashSet<&'a str>> {
-    let mut known: HashMap<&Site, HashSet<&str>> = HashMap::new();
-    for entry in review.new.entries.iter().filter(|entry| entry.manifest.kind() == "Namespace") {
-        known.entry(&entry.deployer.site).or_default().insert(entry.manifest.name());
-    }
-    for deployer in review.new.deployers {
-        if let Some(name) = prerequisites::created_namespace(deployer) {
-            known.entry(&deployer.site).or_default().insert(name);
-        }
-    }
-    let used = review.old.entries.iter().map(|old| (review.pairing.site(old.deployer), old));
-    // The user who applies a root provides its namespaces.
-    let of_roots = review.new.entries.iter().filter(|entry| entry.deployer.tool == Tool::User);
-    for (site, entry) in used.chain(of_roots.map(|entry| (&entry.deployer.site, entry))) {
-        if let Some(names) = known.get_mut(site) {
-            names.insert(entry.manifest.value.namespace());
-        }
-    }
-    known
-}
-
-/// Reports the first object in a namespace that its cluster is not known to have.
-fn absent_namespace<'a>(entry: &Entry<'a>, known: &mut HashMap<&'a Site, HashSet<&'a str>>) -> Option<String> {
-    let Entry { manifest, deployer, .. } = *entry;
-    let name = manifest.value.namespace();
-    let is_needed = prerequisites::needs_namespace(&manifest.value) && !has_placeholder(name);
-    let is_complete = deployer.site.is_cluster && deployer.extent == Extent::Whole;
-    let is_first = is_needed && is_complete && known.get_mut(&deployer.site)?.insert(name);
-    let may_provide = |(site, names): (&&Site, &HashSet<&str>)| {
-        **site != deployer.site && site.may_overlap(&deployer.site) && names.contains(name)
-    };
-    (is_first && !known.iter().any(may_provide))
-        .then(|| format!("nothing is known to create the namespace {name}, so the object is rejected unless it exists"))
-}
-
 /// Reports a new size for a claim of a static volume, if the files lack the class that would decide on it.
 fn static_resize(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
     let claim = Some(&after.manifest.value).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
@@ -234,26 +194,6 @@ fn lost_substitution(before: &Entry, after: &Entry) -> Option<String> {
     };
     let (name, _) = field::leaves("", new).into_iter().find(is_left)?;
     Some(format!("the variable in {name} is no longer substituted, so it is deployed as written"))
-}
-
-/// Returns whether a deployer applies the values that SOPS has encrypted as they are.
-fn is_ciphertext(Entry { manifest, deployer, .. }: &Entry) -> bool {
-    let object = &manifest.value;
-    let may_decrypt = match deployer.tool {
-        Tool::Flux => deployer.object.at(&["spec", "decryption"]).is_some(),
-        // A plugin of Helm can decrypt values files, and a plugin of Argo CD is a gap.
-        Tool::Argo => manifest.is_of_release,
-        Tool::User | Tool::ArgoSet | Tool::Helm => true,
-    };
-    // An operator decrypts a kind such as SopsSecret.
-    if may_decrypt || manifest.kind().starts_with("Sops") {
-        return false;
-    }
-    // A generator copies an encrypted file or its values.
-    let mut texts =
-        entries(object, &["data"]).chain(entries(object, &["stringData"])).filter_map(|(_, value)| value.as_str());
-    let decode = |text: &str| BASE64_STANDARD.decode(text.replace('\n', "")).unwrap_or_else(|_| text.into());
-    manifest.unknowns.is_encrypted || texts.any(|text| String::from_utf8_lossy(&decode(text)).contains(CIPHERTEXT))
 }
 
 /// Reports the hazard of a new object. The comparison reports that of an existing one as a loss.
@@ -304,102 +244,10 @@ fn forces_apply(Entry { manifest, deployer, .. }: &Entry) -> bool {
         && has_argo_option(&manifest.value, "Force=true")
 }
 
-/// Reports a new SealedSecret with a value that was sealed for another name or namespace.
-fn moved_ciphertext(review: &Review, added: &Entry) -> Option<String> {
-    let new =
-        Some(&added.manifest.value).filter(|object| matches!(type_of(object), ("bitnami.com", _, "SealedSecret")))?;
-    let has_scope = |scope: &str| new.annotation(&format!("sealedsecrets.bitnami.com/{scope}")) == Some("true");
-    let is_other_scope = |old: &Value| {
-        let namespaces = [old.namespace(), new.namespace()];
-        let has_moved = !namespaces.contains(&"") && namespaces[0] != namespaces[1];
-        !has_scope("cluster-wide") && (has_moved || old.name() != new.name() && !has_scope("namespace-wide"))
-    };
-    let values = |object| entries(object, &["spec", "encryptedData"]).map(|(_, value)| value);
-    let deployed = review.old.entries.iter().filter(|old| !old.deployer.is_unused()).map(|old| old.manifest);
-    let mut others = deployed.filter(|old| old.kind() == "SealedSecret" && is_other_scope(&old.value));
-    let source = others.find(|old| values(&old.value).any(|value| values(new).any(|own| own == value)))?;
-    Some(format!(
-        "its values were sealed for {}, so they cannot be decrypted; seal them again",
-        source.qualified_name()
-    ))
-}
-
 /// Reports a hook that Helm creates while the object of its last run exists.
 fn remaining_hook(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
     let remains = after.deployer.is_release()
         && review.pairing.is_synced(after.deployer)
         && after.deployer.reuses_hook(&before.manifest.value, &after.manifest.value);
     remains.then(|| "the upgrade fails if this hook exists; its deletion policy lacks before-hook-creation".to_owned())
-}
-
-/// Reports an object that exists but does not belong to its deployer, if that does not adopt such objects. `copies` are
-/// the positions of the object's current entries.
-fn ownership_conflict<'a>(
-    review: &Review<'a>,
-    successors: &Successors<'a>,
-    before: Option<&Entry<'a>>,
-    after: &Entry<'a>,
-    copies: &[usize],
-) -> Option<(Severity, String)> {
-    let deployer = after.deployer;
-    // The previous version, unless the object comes from another deployer.
-    let own = before.filter(|before| before.deployer.name == deployer.name);
-    let is_reinstalled = own.is_some_and(|before| before.deployer.is_uninstalled_by(deployer));
-    let action = if successors.has_predecessor(deployer) && !is_reinstalled { "upgrade" } else { "install" };
-    let setting_of = |entry: &Entry| match entry.deployer.tool {
-        _ if entry.manifest.is_chart_crd
-            || entry.manifest.is_untracked
-            || entry.deployer.runs_as_hook(&entry.manifest.value) =>
-        {
-            None
-        }
-        // Argo CD does not mark a CRD with its Application.
-        Tool::Argo if entry.deployer.has_sync_option("FailOnSharedResource=true") && !is_crd(&entry.manifest.value) => {
-            Some("FailOnSharedResource")
-        }
-        // Flux turns off Helm's check by default.
-        Tool::Helm if is_true(&entry.deployer.object, &["spec", action, "disableTakeOwnership"]) => {
-            Some("disableTakeOwnership")
-        }
-        Tool::User if entry.is_applied_by_helm() => Some("Helm's check of ownership"),
-        _ => None,
-    };
-    let setting = setting_of(after)?;
-    // The name of a root's release is unknown, and so are its flags. A conflict is therefore never proven.
-    if deployer.tool == Tool::User || deployer.tool == Tool::Helm && own.is_some() {
-        // A file to compare Helm's output with does not show who has applied it.
-        let before = before.filter(|before| after.helm_output().is_none() || before.helm_output().is_some())?;
-        let is_conflict = after.is_in_manifest() && before.remains(is_reinstalled) && !deployer.has_in_release(before);
-        let message =
-            format!("it exists but does not belong to the release, which does not adopt it because of {setting}");
-        return is_conflict.then_some((Severity::Warning, message));
-    }
-    let is_rival = |other: &Entry| {
-        other.deployer.name != deployer.name
-            && (deployer.tool == Tool::Helm || other.deployer.tool == Tool::Argo)
-            && !other.deployer.ignores(&other.manifest.value)
-            && !other.manifest.is_untracked
-            && !deployer.has_in_release(other)
-    };
-    let mut copies = copies.iter().map(|position| (review.previous(*position), &review.new.entries[*position]));
-    if let Some(owner) = before.filter(|before| before.deployer.name != deployer.name) {
-        let retained = copies
-            .map(|(_, copy)| copy)
-            .find(|copy| super::key(copy.deployer) == review.key_of_previous(owner.deployer));
-        // Otherwise its owner may delete it first.
-        let severity =
-            if retained.is_some() && owner.deployer.doubt.is_none() { Severity::Error } else { Severity::Warning };
-        let message = format!(
-            "it belongs to {}, and {} does not adopt it because of {setting}",
-            owner.deployer.name, deployer.name
-        );
-        return is_rival(retained.unwrap_or(owner)).then_some((severity, message));
-    }
-    // Unlike Helm, Argo CD checks all of its objects in each sync.
-    let had_setting = before.and_then(setting_of).is_some();
-    let (_, rival) = copies.find(|(previous, copy)| {
-        is_rival(copy) && !(had_setting && previous.is_some_and(|old| old.deployer.name == copy.deployer.name))
-    })?;
-    let message = format!("{} fails because of {setting} once {} has applied it", deployer.name, rival.deployer.name);
-    Some((Severity::Warning, message))
 }
