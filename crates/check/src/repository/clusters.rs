@@ -118,7 +118,7 @@ pub(super) fn assemble(
             deployer.doubt = doubt_of_declaration;
         }
         let needed = Vec::from_iter(node.build.source_paths.iter().map(|source| super::paths::within(&source.path)));
-        let revisions = source_paths::report(&mut node.build, &paths, &context.names);
+        let revisions = source_paths::report(&mut node.build, &paths, context);
         if context.sources.reviews {
             deployer.revisions.extend(revisions);
             deployer.paths.extend(needed);

@@ -1,11 +1,11 @@
 //! Decides whether a path that was not found is a mistake, or belongs to another repository.
 //!
 //! A checkout often has no remote, or that of a fork. So a source also counts as this repository if most of the paths
-//! that it is used with exist.
+//! that it is used with exist. A path that the previous revision has found was removed by the change.
 
-use super::Build;
 use super::helm::Owner;
 use super::paths::{self, Names};
+use super::{Build, Context};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::files;
@@ -114,25 +114,28 @@ pub(super) fn normalize(url: &str) -> String {
 
 /// Adds a finding for each path of a build that was not found, and returns the sources of the others. `all` are the
 /// paths of all builds.
-pub(super) fn report(build: &mut Build, all: &[SourcePath], names: &Names) -> BTreeSet<(String, String)> {
+pub(super) fn report(build: &mut Build, all: &[SourcePath], context: &Context<'_>) -> BTreeSet<(String, String)> {
     let mut revisions = BTreeSet::new();
     for SourcePath { source, path, missing } in &std::mem::take(&mut build.source_paths) {
+        let settings = object::json::to_string(&source.settings.clone().into());
+        let revision = (format!("{} {} {settings}", source.url, source.revision), path.clone());
         let Some(finding) = missing else {
-            let settings = object::json::to_string(&source.settings.clone().into());
-            revisions.insert((format!("{} {} {settings}", source.url, source.revision), path.clone()));
+            revisions.insert(revision);
             continue;
         };
         let [found, absent] = [false, true].map(|is_missing| {
             let same = all.iter().filter(|it| it.source == *source && it.missing.is_some() == is_missing);
             same.map(|it| &it.path).collect::<HashSet<_>>().len()
         });
-        let (is_external, similar) = names.top(&finding.file).map_or((true, None), |top| inspect(&top, path));
+        let (is_external, similar) = context.names.top(&finding.file).map_or((true, None), |top| inspect(&top, path));
         let is_proven = source.is_remote
             || source.is_own && similar.is_some()
             || found > absent
             || found == absent && source.revision.is_empty();
+        let was_found = context.previous.iter().any(|old| old.revisions.contains(&revision));
         let severity = match finding.severity {
             _ if is_external || source.mismatch.is_some() && !source.is_own => Severity::Note,
+            limit if was_found => limit,
             limit if is_proven && source.is_branch_of_fork => limit.at_most(Severity::Warning),
             limit if is_proven || limit == Severity::Note => limit,
             _ if source.is_own || similar.is_some() && source.revision.is_empty() => Severity::Warning,

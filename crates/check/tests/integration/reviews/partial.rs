@@ -87,6 +87,17 @@ fn the_branch_of_a_fork_may_have_other_paths() {
 }
 
 #[test]
+fn a_change_must_not_remove_a_path_even_from_the_branch_of_a_fork() {
+    let source = "repoURL: 'https://git.example/them/fleet', targetRevision: next";
+    let application = APPLICATION.replace("repoURL: git", source);
+    let remote = (".git/config", "[remote \"origin\"]\nurl = https://git.example/us/fleet\n");
+    let [old, new] = ["apps/a.yaml", "moved/a.yaml"]
+        .map(|path| repository(&[remote, ("argo.yaml", &application), (path, CONFIG_MAP)]));
+    let report = compare(old.path(), new.path());
+    assert_eq!(severities(&report, "does not exist"), ["error"], "{report}");
+}
+
+#[test]
 fn the_quotes_around_a_default_are_not_part_of_its_value() {
     for (default, is_rejected) in [("\"Never\"", false), ("\"Rarely\"", true)] {
         let report = check(&[("a.yaml", &JOB.replace("Never", &format!("'${{POLICY:-{default}}}'")))]);
