@@ -543,6 +543,12 @@ def test_a_declined_change_is_a_finding_with_a_remedy(work: Path) -> None:
     explore(work, 0, f"--replay={work}/replay", "--ignore=ConfigMap:data.replicas", "--ignore=Database:status.conditions.Ready")
 
 
+def test_a_declined_revert_of_a_generated_edit_is_no_result(work: Path) -> None:
+    report = json.loads(explore(work, 2, "--operator=./settings.py never-shrinks", "--edits=1", "small.yaml", "-ojson").stdout)
+    [doubt] = [doubt for doubt in report["doubts"] if doubt["limit"] == "unverified"]
+    expect(doubt["message"], "declines the last change", "data.replicas")
+
+
 def test_the_status_of_a_ready_resource_excuses_no_difference(work: Path) -> None:
     expect(check_history(work, 1, "reports-peers leaks", "large.yaml", "small.yaml"), "ConfigMap default/db-peers is left behind")
     expect(check_history(work, 1, "reports-failover keeps-replicas", "small.yaml", "large.yaml"), 'data.first: "1" instead of "2"')
