@@ -304,14 +304,13 @@ pub(crate) fn url_credentials(text: &str) -> impl Iterator<Item = Range<usize>> 
         let is_cut =
             authority.rsplit_once(':').is_some_and(|(_, port)| !port.contains('@') && port.parse::<u16>().is_err());
         let last = url.rsplit_once('@');
-        // The start of such a password can also look like a port or a host. A digest and a version look like no domain.
-        let precedes_domain = last.is_some_and(|(before, after)| {
-            let suffix = after.split(['/', ':']).next().and_then(|host| Some(host.rsplit_once('.')?.1));
-            authority.contains(':')
-                && !before.ends_with('/')
-                && suffix.is_some_and(|it| it.starts_with(char::is_alphabetic))
+        // The start of such a password can also look like a port or a host. A digest or a version has no domain or path.
+        let precedes_host = last.is_some_and(|(before, after)| {
+            let suffix = after.split(':').next().and_then(|host| Some(host.rsplit_once('.')?.1));
+            let is_host = after.contains('/') || suffix.is_some_and(|it| it.starts_with(char::is_alphabetic));
+            authority.contains(':') && !before.ends_with('/') && is_host
         });
-        let credentials = if is_cut || precedes_domain { last } else { authority.rsplit_once('@') }?.0;
+        let credentials = if is_cut || precedes_host { last } else { authority.rsplit_once('@') }?.0;
         let public = if text[..at].ends_with("ssh") { credentials.find(':')? + 1 } else { 0 };
         Some(start + public..start + credentials.len())
     })
@@ -644,8 +643,10 @@ mod tests {
     #[test]
     fn a_password_with_a_slash_is_masked_whatever_it_starts_with() {
         for password in ["abc/xyz", "1234/xyz", "ab@cd/xyz"] {
-            let message = mask_values(&format!("https://bot:{password}@charts.example/db"), Value::Null);
-            assert_eq!(message, "https://(masked)@charts.example/db");
+            for address in ["charts.example", "192.0.2.1/db", "charts:3000/db"] {
+                let message = mask_values(&format!("https://bot:{password}@{address}"), Value::Null);
+                assert_eq!(message, format!("https://(masked)@{address}"));
+            }
         }
         for url in ["oci://a.example:5000/db@sha256:ab", "https://a.example:80/db@v1.2", "https://a.example:80/@b.c/d"]
         {
