@@ -58,6 +58,8 @@ pub struct Manifest {
     pub(crate) is_chart_crd: bool,
     /// Whether the next revision of its Helm release has no object of its name.
     pub(crate) ends_with_revision: bool,
+    /// Its content in another revision of that release, if it differs. It is set only for a review.
+    pub(crate) other_revision: Option<Arc<Value>>,
     /// Whether it is a Secret or a ConfigMap whose chart generates other values in each rendering. It is set only for a review.
     pub(crate) has_generated_data: bool,
     /// The names of the generated values that the installation, upgrade or sync that renders it is known to replace.
@@ -177,6 +179,7 @@ impl Manifest {
             is_of_release: false,
             is_chart_crd: false,
             ends_with_revision: false,
+            other_revision: None,
             has_generated_data: false,
             regenerated: Vec::new(),
             is_untracked: false,

@@ -1,6 +1,6 @@
 //! The harm that the next sync or upgrade does to an object, whenever it comes and whatever triggers it.
 
-use super::{Entry, Method, Operation, Removal, Retained, Tool, Update};
+use super::{Entry, Method, Operation, Packaging, Removal, Retained, Tool, Update};
 use crate::repository::fields::given;
 
 /// A standing hazard with its cause. A later variant is worse.
@@ -43,9 +43,11 @@ impl Entry<'_> {
             && keys.iter().any(|key| !retained.keeps_value(object, key))
     }
 
-    /// Returns whether any sync of its deployer renders and applies it again. Helm does so only if the release changes.
+    /// Returns whether any sync of its deployer renders and applies it again. Helm does so only if the release changes,
+    /// unless that follows each commit.
     pub fn is_rendered_by_each_sync(&self) -> bool {
         self.deployer.tool == Tool::Argo && !self.deployer.skips_unchanged()
+            || self.deployer.packaging.as_ref().is_some_and(Packaging::follows_revision)
     }
 
     /// Returns the worst effect of a rollout that does not edit the object. It depends on one revision only.

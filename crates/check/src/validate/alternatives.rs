@@ -17,6 +17,8 @@ pub(super) struct Variation<'a> {
     pub context: HashMap<usize, &'a Value>,
     /// The objects that replace some members.
     pub members: HashMap<usize, Value>,
+    /// The stored versions of members that have no previous one.
+    pub stored: Vec<&'a Value>,
     /// The objects that the cluster still has, although the change removes them.
     pub remaining: Vec<&'a Value>,
     /// The method that replaces that of each request.
@@ -87,6 +89,7 @@ impl<'a> Reviewed<'a> {
         alternatives.extend(self.with_server_side_helm(server));
         alternatives.push(self.with_replacing_helm(server));
         alternatives.push(self.with_foreign_fields(server));
+        alternatives.push(self.with_later_upgrade(server));
         alternatives.retain(|alternative| !alternative.server.members.is_empty());
         alternatives
     }
@@ -212,6 +215,20 @@ impl<'a> Reviewed<'a> {
             server: part(server, |position| members.contains_key(position)),
             variation: Variation { members, ..Variation::default() },
             condition: "unless it is deleted first, the fields of its previous deployer remain".to_owned(),
+            is_certain: false,
+            adds_only_rejections: true,
+        }
+    }
+
+    /// Returns the server for the next upgrade of the new objects that differ between the revisions of their release.
+    fn with_later_upgrade(&self, server: &Server<'a>) -> Alternative<'a> {
+        let other = |position: usize| self.entries[position].manifest.other_revision.as_deref();
+        let server = part(server, |&it| self.previous[it].is_none() && other(it).is_some() && self.is_patched(it));
+        let stored = server.members.iter().filter_map(|position| other(*position)).collect();
+        Alternative {
+            server,
+            variation: Variation { stored, ..Variation::default() },
+            condition: "this applies to each later upgrade of its release, which renders another value".to_owned(),
             is_certain: false,
             adds_only_rejections: true,
         }

@@ -354,7 +354,7 @@ impl<'a> Check<'a> {
             let job = Job {
                 objects: remaining.chain(members).collect(),
                 context: context.chain(supplied.iter().copied()).collect(),
-                old: removed_crds.iter().copied().chain(old).collect(),
+                old: removed_crds.iter().chain(&variation.stored).copied().chain(old).collect(),
                 templates: &self.sources.templates,
                 options: &settings.options,
                 network: &settings.network,

@@ -237,9 +237,14 @@ fn add_next_revision(rendering: Rendering<'_>, build: &mut Build) {
     for current in build.manifests.iter_mut().filter(|manifest| manifest.phase != Some(Phase::Install)) {
         current.ends_with_revision = !names.contains(&qualified_name(&current.value));
         next.manifests.retain(|later| later.value != current.value);
-        for later in next.manifests.iter_mut().filter(|later| later.qualified_name() == current.qualified_name()) {
+        let name = current.qualified_name();
+        for later in next.manifests.iter_mut().filter(|later| later.qualified_name() == name) {
             later.has_generated_data = current.has_generated_data;
             later.regenerated.clone_from(&current.regenerated);
+            if reviews {
+                later.other_revision = Some(current.value.clone().into());
+                current.other_revision = Some(later.value.clone().into());
+            }
         }
     }
     if reviews {

@@ -132,6 +132,13 @@ fn an_upgrade_has_the_next_commit_in_the_version_of_its_chart() {
         let report = review(&files, &[("release.yaml", &format!("{release}  values: {{a: b}}"))]);
         expect(&report, "field is immutable", is_rejected);
         expect(&review(&files, &[]), r#""changes":[]"#, true);
+
+        let added = review(&[CHART, ("release.yaml", &release), (TEMPLATE, CONFIG_MAP)], &[(TEMPLATE, &job)]);
+        assert_eq!(severities(&added, "each later upgrade"), Vec::from_iter(is_rejected.then_some("warning")));
+        let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {password: a{{ randAlpha 9 }} }}";
+        let installed =
+            review(&[CHART, (TEMPLATE, secret), ("release.yaml", CONFIG_MAP)], &[("release.yaml", &release)]);
+        expect(&installed, "each later sync", is_rejected);
     }
 }
 
