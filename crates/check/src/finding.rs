@@ -78,6 +78,8 @@ pub(crate) enum Cause {
     FailedMerge,
     /// The server rejects the update, unless an unknown value equals the one that it replaces.
     UnknownUpdate,
+    /// The object was not validated, because of an unknown value.
+    NoStandIn,
 }
 
 impl Cause {

@@ -67,6 +67,7 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
         parameters,
         has_default_class: values.iter().copied().any(upgrade::is_default_class),
         previous: HashMap::new(),
+        ports: node_ports::Unused::default(),
     };
     let rendered = renderings.iter().flat_map(|rendering| &rendering.objects);
     let rendered = rendered.filter(|object| !replaced.is_empty() && run.stage(object) == Stage::Independent);
@@ -178,6 +179,10 @@ pub(crate) fn affects_others<'a>(all: impl Iterator<Item = &'a Value>) -> impl F
 /// A stored previous version, or why it was not stored.
 type Previous<'a> = Result<&'a Value, String>;
 
+fn stored_version<'a>(previous: Option<&Previous<'a>>) -> Option<&'a Value> {
+    previous?.as_ref().ok().copied()
+}
+
 struct Run<'a> {
     sandbox: &'a Sandbox,
     options: &'a Options,
@@ -188,6 +193,7 @@ struct Run<'a> {
     parameters: HashSet<(&'a str, &'a str)>,
     has_default_class: bool,
     previous: HashMap<Identity<'a>, Previous<'a>>,
+    ports: node_ports::Unused,
 }
 
 impl<'a> Run<'a> {
@@ -202,7 +208,7 @@ impl<'a> Run<'a> {
             return;
         }
         let sandbox = self.sandbox;
-        let mut ports = node_ports::Unused::new(old.iter().copied().chain(objects.iter().map(|(object, _)| *object)));
+        self.ports = node_ports::Unused::new(old.iter().copied().chain(objects.iter().map(|(object, _)| *object)));
         for stage in [Stage::Crd, Stage::Cluster, Stage::Independent, Stage::Configuration] {
             let current: Vec<_> = objects.iter().copied().filter(|(object, _)| self.stage(object) == stage).collect();
             let successors: HashMap<_, _> =
@@ -216,7 +222,9 @@ impl<'a> Run<'a> {
                 let Some((new, request)) = successors.get(&identity).copied().or(removed_crd) else { continue };
                 // The method decides which fields an update removes.
                 let request = Request { update: Update::Patch, ..request };
-                let verdict = self.store(ports.assign(object).as_ref().unwrap_or(object), None, request);
+                let verdict = self.store(object, None, request);
+                let stored = || sandbox.get(&*sandbox.resource(object)?, object);
+                node_ports::is_service(object).then(stored).flatten().inspect(|service| self.ports.remove(service));
                 let clears_volume = self.is_review && new.at(&["spec", "volumeName"]).is_some();
                 upgrade::bind_claim(sandbox, object, new, clears_volume || request.method == Method::Replace);
                 let is_stored = || sandbox.resource(object).is_none_or(|it| sandbox.get(&it, object).is_some());
@@ -262,7 +270,10 @@ impl<'a> Run<'a> {
 
     /// Creates an object, or updates it if it is built in or appears twice.
     fn store(&self, object: &Value, previous: Option<&Previous>, request: Request) -> Verdict {
-        let verdict = self.validate_unknown(object, previous, request, Mode::Store);
+        let verdict = stand_in::validate(object, stored_version(previous), Mode::Store, |object, mode| {
+            // The stand-ins decide which node ports a Service needs.
+            self.validate(self.ports.assign(object).as_ref().unwrap_or(object), previous, request, mode)
+        });
         let is_taken = verdict.already_exists && request.update != Update::Skip;
         let Some(resource) = self.sandbox.resource(object).filter(|_| is_taken) else { return verdict };
         let update = self.sandbox.patch(&resource, object, Mode::Store);
@@ -276,8 +287,9 @@ impl<'a> Run<'a> {
 
     /// Like [`Run::validate`], for an object that may have unknown values.
     fn validate_unknown(&self, object: &Value, previous: Option<&Previous>, request: Request, mode: Mode) -> Verdict {
-        let old = previous.and_then(|previous| previous.as_ref().ok().copied());
-        stand_in::validate(object, old, mode, |object, mode| self.validate(object, previous, request, mode))
+        stand_in::validate(object, stored_version(previous), mode, |object, mode| {
+            self.validate(object, previous, request, mode)
+        })
     }
 
     /// Validates an object on the server, or else against a JSON schema.

@@ -165,6 +165,7 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
         (_, Cause::UnknownUpdate) if settings.reviews => {
             with(Severity::Warning, Some("the update may be rejected unless the value stays the same"))
         }
+        (_, Cause::NoStandIn) if settings.reviews || is_current => with(Severity::Warning, None),
         // The user cannot fix the deprecated fields of another project's chart.
         (Severity::Warning, Cause::Other) if manifest.is_of_release && !settings.require_coverage => {
             with(Severity::Note, None)

@@ -69,6 +69,9 @@ pub(crate) fn is_default_class(object: &Value) -> bool {
     object.annotation("storageclass.kubernetes.io/is-default-class") == Some("true")
 }
 
+/// The text between an error and the changed fields that [`name_changes`] adds.
+pub(crate) const CHANGES: &str = "; the change is to ";
+
 /// Removes the server's dump of a whole map or list from an error about an update, and names the changed fields instead. A
 /// dump has every value in it, including the passwords that the update does not touch.
 pub(crate) fn name_changes(error: &mut Diagnostic, old: &Value, new: &Value) {
@@ -90,11 +93,13 @@ pub(crate) fn name_changes(error: &mut Diagnostic, old: &Value, new: &Value) {
         let key = field.strip_prefix(&error.field).and_then(|rest| rest.split(['.', '[']).nth(1));
         key.is_some_and(|key| !exempt.contains(&format!("'{key}'")))
     };
+    // The new version has stand-ins for the unknown values.
+    let differences = differences.filter(|it| !it.old.is_some_and(crate::unknown::contains_placeholder));
     let changed = Vec::from_iter(differences.map(|it| it.field).filter(is_blamed));
     let more = if changed.len() > NAMED_CHANGES { " and others" } else { "" };
     error.message = match changed[..changed.len().min(NAMED_CHANGES)].join(", ") {
         fields if fields.is_empty() => rule,
-        fields => format!("{rule}; the change is to {fields}{more}"),
+        fields => format!("{rule}{CHANGES}{fields}{more}"),
     };
 }
 

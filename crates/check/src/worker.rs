@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 18] = [
+const CAUSES: [Cause; 19] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -35,6 +35,7 @@ const CAUSES: [Cause; 18] = [
     Cause::FailedMerge,
     Cause::InvalidMetadata,
     Cause::RelaxedRule,
+    Cause::NoStandIn,
 ];
 const METHODS: [Method; 4] = [Method::Create, Method::ClientSide, Method::ServerSide, Method::Replace];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];

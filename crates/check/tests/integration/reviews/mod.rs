@@ -30,6 +30,7 @@ mod refusals;
 mod releases;
 mod renames;
 mod sets;
+mod stand_ins;
 mod tenants;
 mod uncompared;
 mod updates;

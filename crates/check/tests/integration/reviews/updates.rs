@@ -372,29 +372,36 @@ fn an_unknown_value_does_not_hide_the_rest_of_an_update() {
 #[ignore = "needs kubectl"]
 fn a_stand_in_agrees_with_the_fields_beside_it() {
     let container = |fields: &str| DEPLOYMENT.replace("image: web", &format!("image: web, {fields}"));
-    let policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: a},
- spec: {podSelector: {matchLabels: {image: web}}, ingress: [{ports: [{port: '${V}', endPort: 9000}]}]}}";
-    let autoscaler =
-        "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: a, labels: {image: web}},
- spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, minReplicas: 3, maxReplicas: '${V}'}}";
-    for object in [
-        &container("resources: {requests: {memory: 1Gi}, limits: {memory: '${V}'}}"),
-        &container("resources: {requests: {cpu: '${V}'}, limits: {cpu: 500m}}"),
-        &container("ports: [{containerPort: '${V}'}, {containerPort: '${W}'}, {containerPort: '${V}${W}'}]"),
-        policy,
-        autoscaler,
+    let ports = container("ports: [{containerPort: '${V}'}, {containerPort: '${W}'}, {containerPort: '${V}${W}'}]");
+    let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a},
+ spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteMany], nfs: {server: nas, path: '${V}/media'}}}";
+    for (object, [from, to], expected) in [
+        (&*ports, ["image: web", "image: shop"], None),
+        (&ports, ["app: web", "app: shop"], Some("error")),
+        (&CLAIM.replace("1Gi", "5Gi"), ["5Gi", "'${V}'"], Some("warning")),
+        (volume, ["media", "films"], Some("warning")),
     ] {
-        let report = review(&with_variables(object), &[("apps/a.yaml", &object.replace("image: web", "image: shop"))]);
-        expect(&report, r#""severity":"error""#, false);
-        expect(&report, r#""severity":"warning""#, false);
+        let report = review(&with_variables(object), &[("apps/a.yaml", &object.replace(from, to))]);
+        for severity in ["error", "warning"] {
+            expect(&report, &format!(r#""severity":"{severity}""#), expected == Some(severity));
+        }
     }
     for (object, fault) in [
         (&*container("resources: {requests: {memory: 1Gi, cpu: 2}, limits: {memory: '${V}', cpu: 1}}"), "cpu limit"),
-        (&policy.replace("9000", "90000"), "endPort"),
+        (&container("resources: {requests: {a.io/gpu: '${V}'}}"), "Limit must be set"),
+        (&container("ports: [{containerPort: '${V}'}, {containerPort: '9090'}]"), "cannot unmarshal"),
     ] {
         let report = review(&with_variables(CONFIG_MAP), &[("apps/b.yaml", object)]);
         assert_eq!(severities(&report, fault), ["error"], "{report}");
     }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_object_that_no_stand_in_makes_readable_is_unchecked() {
+    let object = DEPLOYMENT.replace("containers", "tolerations: ['${V}'], containers");
+    let report = review(&with_variables(CONFIG_MAP), &[("apps/b.yaml", &object)]);
+    assert_eq!(severities(&report, "cannot read the object"), ["warning"], "{report}");
 }
 
 #[test]
