@@ -31,22 +31,13 @@ static BLOCK: LazyLock<Option<Regex>> =
 static WORD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[A-Za-z0-9+/._-]{14,}={0,2}").ok());
 
 /// Replaces each block of line-wrapped base64 in a text. `replacement` gets the block as it is.
-pub(super) fn replace_blocks(text: &str, replacement: impl Fn(&str) -> String) -> Cow<'_, str> {
+pub(super) fn replace_blocks(text: &str, mut replacement: impl FnMut(&str) -> String) -> Cow<'_, str> {
     BLOCK.as_ref().map_or(text.into(), |block| block.replace_all(text, |found: &Captures<'_>| replacement(&found[0])))
 }
 
 /// Returns a block of base64 as one word.
 pub(super) fn joined(block: &str) -> String {
     BREAK.as_ref().map_or(block.into(), |pattern| pattern.replace_all(block, "")).into_owned()
-}
-
-/// Returns a text in which each block of base64 is one word, if that encodes a text or a gzip file.
-fn unwrapped(text: &str) -> Cow<'_, str> {
-    replace_blocks(text, |block| {
-        let word = joined(block);
-        let content = from_base64(word.trim_end_matches('=').as_bytes());
-        if content.is_some_and(|it| it.starts_with(&GZIP_MAGIC) || as_text(it).is_some()) { word } else { block.into() }
-    })
 }
 
 /// Returns a value as a text, without its layers of encoding. A binary value is in hexadecimal.
@@ -67,29 +58,49 @@ pub(super) fn any_layer(bytes: &[u8], test: &dyn Fn(&[u8]) -> bool) -> bool {
 struct Decoder {
     /// The number of bytes that it may still decompress.
     budget: usize,
+    /// The number of bytes that it may still decompress to find out where a block ends.
+    trial_budget: usize,
 }
 
 impl Decoder {
     fn new() -> Decoder {
-        Decoder { budget: MAX_DECOMPRESSED }
+        Decoder { budget: MAX_DECOMPRESSED, trial_budget: MAX_DECOMPRESSED }
+    }
+
+    /// Returns a text in which each block of base64 is one word, if that encodes a text or a gzip file.
+    fn unwrapped<'a>(&mut self, text: &'a str) -> Cow<'a, str> {
+        replace_blocks(text, |block| {
+            // If the last line is full, the pattern also matches the first word of the next one.
+            let last_break = BREAK.as_ref().and_then(|pattern| pattern.find_iter(block).last());
+            let mut ends = [block.len()].into_iter().chain(last_break.map(|found| found.start()));
+            let unwrapped = ends.find_map(|end| {
+                let (lines, rest) = block.split_at_checked(end)?;
+                let word = joined(lines);
+                let content = from_base64(word.trim_end_matches('=').as_bytes())?;
+                let is_complete = decompress(&content, &mut self.trial_budget).is_some() || as_text(content).is_some();
+                is_complete.then(|| word + rest)
+            });
+            unwrapped.unwrap_or_else(|| block.to_owned())
+        })
     }
 
     /// Returns the text within the content of a layer, unless there is none.
     fn text(&mut self, content: Vec<u8>, layers: usize) -> Option<String> {
         let layers = layers.checked_sub(1)?;
-        if let Some(inner) = self.decompress(&content) {
+        if let Some(inner) = decompress(&content, &mut self.budget) {
             return self.text(inner, layers);
         }
         Some(self.with_decoded_words(&as_text(content)?, layers).into_owned())
     }
 
     fn with_decoded_words<'a>(&mut self, text: &'a str, layers: usize) -> Cow<'a, str> {
+        let text = self.unwrapped(text);
         let replacement = |word: &Captures<'_>| {
             let decoded = from_base64(word[0].trim_end_matches('=').as_bytes()).and_then(|it| self.text(it, layers));
             // A PEM block is one generated part in either form.
             decoded.filter(|text| !text.starts_with("-----BEGIN ")).unwrap_or_else(|| word[0].to_owned())
         };
-        match (WORD.as_ref(), unwrapped(text)) {
+        match (WORD.as_ref(), text) {
             (Some(word), Cow::Borrowed(text)) => word.replace_all(text, replacement),
             (Some(word), Cow::Owned(text)) => word.replace_all(&text, replacement).into_owned().into(),
             (None, text) => text,
@@ -101,27 +112,27 @@ impl Decoder {
             return true;
         }
         let Some(layers) = layers.checked_sub(1) else { return false };
-        if let Some(content) = self.decompress(bytes) {
+        if let Some(content) = decompress(bytes, &mut self.budget) {
             return self.any_layer(&content, layers, test);
         }
-        let text = str::from_utf8(bytes).map(unwrapped);
+        let text = str::from_utf8(bytes).map(|text| self.unwrapped(text));
         let bytes = text.as_deref().map_or(bytes, str::as_bytes);
         // The punctuation of each alphabet separates the words of the other.
         let words = |signs: [u8; 2]| bytes.split(move |byte| !byte.is_ascii_alphanumeric() && !signs.contains(byte));
         let words = BTreeSet::from_iter(words(*b"+/").chain(words(*b"-_")).filter(|word| word.len() >= MIN_ENCODED));
         words.into_iter().filter_map(from_base64).any(|content| self.any_layer(&content, layers, test))
     }
+}
 
-    /// Returns the content of a complete gzip file that fits in the budget.
-    fn decompress(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
-        if !bytes.starts_with(&GZIP_MAGIC) {
-            return None;
-        }
-        let mut content = Vec::new();
-        let result = MultiGzDecoder::new(bytes).take(self.budget as u64).read_to_end(&mut content);
-        self.budget = self.budget.saturating_sub(content.len());
-        (result.is_ok() && self.budget > 0).then_some(content)
+/// Returns the content of a complete gzip file that fits in a budget of bytes.
+fn decompress(bytes: &[u8], budget: &mut usize) -> Option<Vec<u8>> {
+    if !bytes.starts_with(&GZIP_MAGIC) {
+        return None;
     }
+    let mut content = Vec::new();
+    let result = MultiGzDecoder::new(bytes).take(*budget as u64).read_to_end(&mut content);
+    *budget = budget.saturating_sub(content.len());
+    (result.is_ok() && *budget > 0).then_some(content)
 }
 
 /// Decodes a word without padding, in the standard or the URL-safe alphabet.
@@ -191,6 +202,28 @@ mod tests {
         }
         let key = wrapped(&[0xff; 200]);
         assert_eq!(printable(&key).as_bytes(), key);
+    }
+
+    #[test]
+    fn a_word_after_a_full_last_line_is_not_part_of_the_block() {
+        let mut tested = [0, 0];
+        for length in 0..400_u32 {
+            let text =
+                String::from_iter((0..length).map(|n| char::from(b'a' + (n * n % 101 % 26) as u8))) + "Xk93mQ7zLp";
+            for (count, content) in tested.iter_mut().zip([text.clone().into_bytes(), compressed(text.as_bytes())]) {
+                if content.len() % 57 != 0 || content.len() == 57 {
+                    continue;
+                }
+                *count += 1;
+                let block = STANDARD.encode(content).as_bytes().chunks(76).collect::<Vec<_>>().join(&b'\n');
+                for rest in ["\nname: db", "\n  level=info", "\nport"] {
+                    let value = [&block, rest.as_bytes()].concat();
+                    assert_eq!(printable(&value), format!("{text}{rest}"));
+                    assert!(any_layer(&value, &|content| content == text.as_bytes()));
+                }
+            }
+        }
+        assert!(!tested.contains(&0));
     }
 
     #[test]
