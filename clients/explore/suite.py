@@ -476,6 +476,21 @@ def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
     assert report["planned"] > 0, report
 
 
+def test_one_run_finds_all_further_rejected_samples(work: Path) -> None:
+    invalid = (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: many")
+    samples = {f"{name}.yaml": invalid.replace("name: db", f"name: {name}") for name in ["a", "b", "c", "db"]}
+    explore_project(work, 2, samples, f"--operator=echo >>'{work}/starts'; exec '{HERE}/settings.py'")
+    # The three undisturbed runs end at the first rejection.
+    assert len((work / "starts").read_text().splitlines()) == 4
+
+
+def test_a_further_sample_replaces_a_rejected_one(work: Path) -> None:
+    invalid = (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: many")
+    samples = {f"{name}.yaml": invalid.replace("name: db", f"name: {name}") for name in "abc"}
+    result = explore_project(work, 1, samples, f"--operator='{HERE}/settings.py'", "--invariant=ConfigMap: object.metadata.name != 'db'")
+    expect(result.stdout, "step 1: config/samples/db.yaml")
+
+
 def test_each_further_sample_of_a_kind_gets_its_own_sequence(work: Path) -> None:
     small = (HERE / "small.yaml").read_text()
     replicas = {"a": "1", "b": "1", "e": "many", "f": "2"}

@@ -83,6 +83,15 @@ pub(crate) struct Trial<'a> {
     pub rendered: &'a [Arc<Object>],
 }
 
+/// The samples of a run that only finds out which of them the server accepts.
+#[derive(Clone, Copy)]
+pub(crate) struct Screening<'a> {
+    /// Returns the sample that follows a number of accepted ones.
+    pub next: &'a dyn Fn(usize) -> Option<Action>,
+    /// Moves or removes that sample, because it is rejected.
+    pub reject: &'a dyn Fn(usize, &Symptom),
+}
+
 /// A step after which even the expected state has to last for some time.
 #[derive(Clone, Copy, Default)]
 struct Hold {
@@ -95,12 +104,17 @@ impl Runner<'_> {
     pub fn run(&self, actions: &[Action], guide: Option<&Guide>, trial: Option<Trial<'_>>) -> Result<Recording, Error> {
         let restarts = trial.is_some_and(|trial| trial.perturbation.fault.restarts());
         let hold = Hold { step: actions.len(), time: self.scenario.timing.settle };
-        self.record(actions, guide, trial, if restarts { hold } else { Hold::default() })
+        self.record(actions, guide, trial, if restarts { hold } else { Hold::default() }, None)
     }
 
     /// Runs the steps without a fault, and gives the operator `--patience` to finish one of them.
     pub fn run_patiently(&self, actions: &[Action], guide: Option<&Guide>, step: usize) -> Result<Recording, Error> {
-        self.record(actions, guide, None, Hold { step, time: self.scenario.timing.patience })
+        self.record(actions, guide, None, Hold { step, time: self.scenario.timing.patience }, None)
+    }
+
+    /// Applies samples in one cluster, and continues after each rejection.
+    pub fn screen(&self, screening: Screening<'_>) -> Result<Recording, Error> {
+        self.record(&[], None, None, Hold::default(), Some(screening))
     }
 
     /// Waits until the exploration has to end, and returns the reason.
@@ -120,8 +134,9 @@ impl Runner<'_> {
         guide: Option<&Guide>,
         trial: Option<Trial<'_>>,
         hold: Hold,
+        screening: Option<Screening<'_>>,
     ) -> Result<Recording, Error> {
-        let mut results = (0..ELECTIONS).map(|_| self.record_once(actions, guide, trial, hold));
+        let mut results = (0..ELECTIONS).map(|_| self.record_once(actions, guide, trial, hold, screening));
         let result = results.find(|result| !result.as_ref().is_err_and(Error::is_lost_election));
         result.unwrap_or_else(|| Err(Error::Rig(LostElection.into())))
     }
@@ -132,6 +147,7 @@ impl Runner<'_> {
         guide: Option<&Guide>,
         trial: Option<Trial<'_>>,
         hold: Hold,
+        screening: Option<Screening<'_>>,
     ) -> Result<Recording, Error> {
         self.deadline.check()?;
         let _running = self.meter.start();
@@ -170,7 +186,7 @@ impl Runner<'_> {
             };
             // A request of the run itself, such as one of the setup, can wait for a webhook for longer than --time.
             let outcome = tokio::select! {
-                outcome = run.execute(hold) => outcome,
+                outcome = run.execute(hold, screening) => outcome,
                 reason = self.end() => return Err(reason),
             };
             let unserved_webhooks = match &run.endpoint {
@@ -264,7 +280,7 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn execute(&mut self, hold: Hold) -> Result<(), Stop> {
+    async fn execute(&mut self, hold: Hold, screening: Option<Screening<'_>>) -> Result<(), Stop> {
         // The built-in controllers first create the nodes and the default ServiceAccounts.
         self.wait(|run| run.clock.quiet >= TICK).await?;
         for action in &self.runner.setup {
@@ -301,6 +317,37 @@ impl Run<'_> {
                 self.settle(step..step + 1, minimum, time).await?;
                 step += 1;
             }
+        }
+        match screening {
+            Some(screening) => self.screen(screening).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Applies each sample as soon as the previous one is accepted or rejected.
+    async fn screen(&mut self, screening: Screening<'_>) -> Result<(), Stop> {
+        let mut accepted = 0;
+        // The cluster has settled while a rejected sample was repeated, so the next one has nothing to wait for.
+        let mut is_settled = false;
+        while let Some(sample) = (screening.next)(accepted) {
+            let step = sample.to_string();
+            self.user.enqueue(accepted + 1, sample);
+            let is_rejected = |run: &Self| is_settled && run.user.error.is_some() && run.clock.quiet >= REACTION;
+            let rejection = match self.wait(|run| run.user.current().is_none() || is_rejected(run)).await {
+                Ok(()) => {
+                    self.user.error.as_ref().map(|error| Symptom::StepFailed { step, message: error.to_string() })
+                }
+                Err(Stop::Diverged(mut symptoms)) if symptoms.iter().all(Symptom::is_rejected_step) => symptoms.pop(),
+                Err(stop) => return Err(stop),
+            };
+            is_settled = rejection.is_some();
+            let Some(mut rejection) = rejection else {
+                accepted += 1;
+                continue;
+            };
+            self.user.abandon();
+            rejection.redact(&self.cluster.interceptor.state().journal.secrets);
+            (screening.reject)(accepted, &rejection);
         }
         Ok(())
     }

@@ -215,6 +215,12 @@ impl Action {
     pub fn overlaps(&self, other: &Action) -> bool {
         other.manifests.iter().any(|manifest| self.declares(&manifest.id))
     }
+
+    /// Returns whether both steps have the same objects, in any API version and with any content.
+    pub fn is_version_of(&self, other: &Action) -> bool {
+        let covers = |a: &Action, b: &Action| b.manifests.iter().all(|manifest| a.declares(&manifest.id));
+        covers(self, other) && covers(other, self)
+    }
 }
 
 impl fmt::Display for Action {
@@ -325,7 +331,7 @@ pub(crate) struct Sequence {
     pub first_new: usize,
     /// The first step whose faults are extra: it gets only crashes and restarts, as far as the time allows.
     pub first_extra: Option<usize>,
-    /// Whether the first new step applies a further sample of a project, which has to work like the given steps.
+    /// Whether the new steps apply further samples of a project, which have to work like the given steps.
     pub adds_sample: bool,
     /// The number of samples that were moved to the end, because the server rejected them earlier.
     pub postponed: usize,
@@ -345,6 +351,13 @@ impl Sequence {
         self.postponed = self.postponed + usize::from(has_chance) - usize::from(index >= first_postponed);
         self.actions.extend(has_chance.then_some(sample));
         has_chance
+    }
+
+    /// Inserts samples before the postponed ones that follow the first `accepted` steps, which may need them.
+    pub fn insert(&mut self, accepted: usize, samples: Vec<Action>) {
+        self.postponed = self.postponed.min(self.actions.len().saturating_sub(accepted));
+        let place = self.actions.len() - self.postponed;
+        self.actions.splice(place..place, samples);
     }
 
     /// Returns whether a pass needs no fault from a step on.
@@ -372,10 +385,10 @@ impl Sequence {
         (actions.len() > self.actions.len()).then(|| Sequence::new(actions, self.actions.len() + 1))
     }
 
-    /// Returns this sequence followed by a further sample, and by its deletion if `deletes` is set.
-    pub fn with_sample(&self, sample: &Action, deletes: bool) -> Sequence {
+    /// Returns this sequence followed by further samples, and by their deletion if `deletes` is set.
+    pub fn with_samples(&self, samples: &[Action], deletes: bool) -> Sequence {
         let first_new = self.actions.len() + 1;
-        let own = Sequence::new(vec![sample.clone()], 0);
+        let own = Sequence::new(samples.to_vec(), 0);
         let ending = own.with_deletion().filter(|_| deletes).unwrap_or(own);
         let actions = [self.actions.clone(), ending.actions].concat();
         Sequence { first_extra: Some(first_new), adds_sample: true, ..Sequence::new(actions, first_new) }
@@ -477,6 +490,17 @@ mod tests {
         let mut sequence = Sequence::new(actions.into(), 0);
         for (index, is_kept, expected) in [(0, true, "b c a"), (0, true, "c a b"), (1, false, "c b"), (0, false, "b")] {
             assert_eq!((sequence.postpone(index), sequence.to_string().as_str()), (is_kept, expected));
+        }
+    }
+
+    #[test]
+    fn a_substitute_precedes_the_samples_that_wait_for_their_second_try() {
+        let actions =
+            |names: &str| names.split(' ').map(|it| Action::new(Step::Apply(it.into()), Vec::new())).collect();
+        for (accepted, expected) in [(0, "a d b c"), (2, "a b d c"), (3, "a b c d")] {
+            let mut sequence = Sequence { postponed: 2, ..Sequence::new(actions("a b c"), 0) };
+            sequence.insert(accepted, actions("d"));
+            assert_eq!(sequence.to_string(), expected);
         }
     }
 

@@ -76,33 +76,56 @@ pub(crate) fn samples(deadline: &Deadline<'_>) -> Result<(Vec<Action>, Vec<Error
     Ok((actions, errors))
 }
 
-/// Removes and returns the samples that only add further resources of some kinds, and whose objects no other sample has or refers to. Each
-/// of them would make every run longer, and add about as many perturbations as the first.
+/// Removes and returns the further samples.
 pub(crate) fn take_further_samples(samples: &mut Vec<Action>) -> Vec<Action> {
+    let mut further = are_further(samples).into_iter();
+    samples.extract_if(.., |_| further.next() == Some(true)).collect()
+}
+
+/// Removes and returns the further samples that take the place of those which the `given` steps have lost.
+pub(crate) fn take_substitutes(given: &[Action], further: &mut Vec<Action>) -> Vec<Action> {
+    let mut stays = are_further(&[given, further].concat()).into_iter().skip(given.len());
+    further.extract_if(.., |_| stays.next() == Some(false)).collect()
+}
+
+/// Groups the samples that are versions of the same objects, in their order.
+pub(crate) fn versions(samples: &[Action]) -> Vec<Vec<Action>> {
+    let mut groups: Vec<Vec<Action>> = Vec::new();
+    for sample in samples {
+        match groups.iter_mut().find(|group| group.iter().any(|other| other.is_version_of(sample))) {
+            Some(group) => group.push(sample.clone()),
+            None => groups.push(vec![sample.clone()]),
+        }
+    }
+    groups
+}
+
+/// Returns for each sample whether it only repeats some kinds, and no sample but its own versions has or refers to its
+/// objects. Each such sample would make every run longer, and add about as many perturbations as the first.
+fn are_further(samples: &[Action]) -> Vec<bool> {
     let content = |manifest: &Manifest| {
         let mut content = manifest.object.clone();
         content.remove_at(&["metadata"]);
-        (manifest.id.clone(), object::json::to_string(&content))
+        object::json::to_string(&content)
     };
-    let contents = Vec::from_iter(samples.iter().map(|sample| Vec::from_iter(sample.manifests.iter().map(content))));
-    let is_shared = |id: &Id, own: usize| {
-        let mut others = contents.iter().enumerate().filter(|(index, _)| *index != own).flat_map(|(_, all)| all);
-        others.any(|(other, content)| other == id || content.contains(&format!("{:?}", id.name)))
+    let contents = Vec::from_iter(samples.iter().map(|sample| String::from_iter(sample.manifests.iter().map(content))));
+    let is_shared = |id: &Id, own: &Action| {
+        let mut others = samples.iter().zip(&contents).filter(|(other, _)| !other.is_version_of(own));
+        others.any(|(other, content)| other.declares(id) || content.contains(&format!("{:?}", id.name)))
     };
     let mut further = Vec::new();
     let mut counts = BTreeMap::<&str, usize>::new();
-    for (index, manifests) in contents.iter().enumerate() {
-        let ids = || manifests.iter().map(|(id, _)| id);
+    for sample in samples {
+        let ids = || sample.manifests.iter().map(|manifest| &manifest.id);
         let kinds = Vec::from_iter(ids().filter(|id| id.builtin_kind().is_empty()).map(|id| id.kind.as_str()));
         further.push(
             !kinds.is_empty()
                 && kinds.iter().all(|kind| counts.get(kind).is_some_and(|count| *count >= SAMPLES_PER_KIND))
-                && !ids().any(|id| id.builtin_kind() == "Namespace" || is_shared(id, index)),
+                && !ids().any(|id| id.builtin_kind() == "Namespace" || is_shared(id, sample)),
         );
         kinds.into_iter().for_each(|kind| *counts.entry(kind).or_default() += 1);
     }
-    let mut further = further.into_iter();
-    samples.extract_if(.., |_| further.next() == Some(true)).collect()
+    further
 }
 
 /// Checks that the working directory has a project.
@@ -319,6 +342,35 @@ mod tests {
             file(&[("Db", "e", ""), ("Secret", "shared", "")]),
         ];
         assert_eq!(Sequence::describe(&take_further_samples(&mut samples)), "d");
+    }
+
+    /// Parses samples such as `a1 a2`: a letter is a resource, which names itself, and a digit is its API version.
+    fn versioned(names: &str) -> Vec<Action> {
+        let sample = |word: &str| {
+            let (name, version) = word.split_at(1);
+            let yaml =
+                format!("{{apiVersion: a.io/v{version}, kind: Db, metadata: {{name: {name}}}, spec: {{id: {name}}}}}");
+            Action::new(Step::Apply(word.into()), vec![Manifest::of(&yaml)])
+        };
+        names.split(' ').map(sample).collect()
+    }
+
+    #[test]
+    fn the_further_versions_of_a_resource_share_a_sequence() {
+        let mut samples = versioned("a1 b1 c1 d1 e1 a2 d2 a3");
+        let further = take_further_samples(&mut samples);
+        let given = Sequence::new(samples, 0);
+        let sequences = versions(&further).into_iter().map(|group| given.with_samples(&group, true).to_string());
+        let expected = ["a1 b1 c1 d1 d2 delete:d2", "a1 b1 c1 e1 delete:e1", "a1 b1 c1 a2 a3 delete:a3"];
+        assert_eq!(Vec::from_iter(sequences), expected);
+    }
+
+    #[test]
+    fn a_further_sample_takes_the_place_of_a_rejected_one() {
+        let mut further = versioned("d1 d2 e1");
+        assert!(take_substitutes(&versioned("a1 b1 c1"), &mut further).is_empty());
+        assert_eq!(Sequence::describe(&take_substitutes(&versioned("b1"), &mut further)), "d1 d2");
+        assert_eq!(Sequence::describe(&further), "e1");
     }
 
     #[test]

@@ -52,6 +52,15 @@ impl User {
         self.queue.push_back((number, action));
     }
 
+    /// Gives up the unfinished steps.
+    pub fn abandon(&mut self) {
+        if let Some(Attempt::Requests(task)) = self.attempt.take() {
+            task.abort();
+        }
+        self.queue.clear();
+        self.error = None;
+    }
+
     /// Returns the step in progress.
     pub fn current(&self) -> Option<&(usize, Action)> {
         self.queue.front()

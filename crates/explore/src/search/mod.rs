@@ -4,6 +4,7 @@ mod edits;
 mod follow_ups;
 mod history;
 mod limits;
+mod samples;
 mod tolerated;
 
 use crate::checks::Strictness;
@@ -27,6 +28,7 @@ use crate::verdict::{Extras, shortfall};
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
 use history::History;
 use parking_lot::Mutex;
+use samples::left_out;
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -93,7 +95,7 @@ pub fn investigate(
         Ok((search, given)) => search.run(given),
         Err(error) if error.is_out_of_time() => {
             let mut outcome = Outcome { has_ended_early: true, ..Outcome::default() };
-            outcome.doubt(out_of_time(checks, 0), &checks.accept);
+            outcome.doubt(out_of_time(checks, 0, Stage::References), &checks.accept);
             Ok(outcome)
         }
         Err(error) => Err(error),
@@ -194,7 +196,7 @@ fn prepare<'a>(
         scenario,
         checks,
         options,
-        further_samples,
+        further_samples: Mutex::new(further_samples),
         controlled_kinds,
         jobs,
         parallelism,
@@ -208,20 +210,24 @@ fn prepare<'a>(
     Ok((search, Sequence::new(actions, 0)))
 }
 
-/// Returns the doubt about an exploration whose time has ended after some runs, and before any perturbation.
-fn out_of_time(checks: &Checks, runs: usize) -> Doubt {
-    let cause = match runs {
-        0 if checks.project => "--time ended during the build of the project",
-        0 => "--time ended before the first run",
-        _ => "the undisturbed runs did not finish",
-    };
-    Doubt { limit: None, message: format!("no perturbation was tested, because {cause}; raise --time") }
+/// The work that precedes the perturbations.
+#[derive(Clone, Copy)]
+enum Stage {
+    References,
+    History,
+    Edits,
 }
 
-/// Returns the doubt about a sample that cannot be used.
-fn left_out(cause: &dyn std::fmt::Display) -> Doubt {
-    let message = format!("a sample was left out: {cause}; fix it, or pass the other samples as steps");
-    Doubt { limit: Some(Limit::Rejected), message }
+/// Returns the doubt about an exploration whose time has ended after some runs, and before any perturbation.
+fn out_of_time(checks: &Checks, runs: usize, stage: Stage) -> Doubt {
+    let cause = match (runs, stage) {
+        (0, _) if checks.project => "--time ended during the build of the project",
+        (0, _) => "--time ended before the first run",
+        (_, Stage::References) => "the undisturbed runs did not finish",
+        (_, Stage::History) => "--time ended during the comparisons with new clusters",
+        (_, Stage::Edits) => "--time ended during the generated edits",
+    };
+    Doubt { limit: None, message: format!("no perturbation was tested, because {cause}; raise --time") }
 }
 
 struct Search<'a> {
@@ -230,8 +236,8 @@ struct Search<'a> {
     scenario: &'a Scenario,
     checks: &'a Checks,
     options: &'a Options<'a>,
-    /// The samples of a project that each get a sequence of their own, after the given steps.
-    further_samples: Vec<Action>,
+    /// The samples of a project that follow the given steps in sequences of their own.
+    further_samples: Mutex<Vec<Action>>,
     /// The kinds for which a project declares a controller.
     controlled_kinds: BTreeSet<String>,
     jobs: AtomicUsize,
@@ -250,10 +256,11 @@ struct Search<'a> {
 impl Search<'_> {
     fn run(self, given: Sequence) -> Result<Outcome, Error> {
         let mut references = Vec::new();
+        let mut stage = Stage::References;
         let result = match self.reference(given, None) {
             Ok(Some(reference)) => {
                 references.push(reference);
-                self.extend_and_perturb(&mut references)
+                self.extend_and_perturb(&mut references, &mut stage)
             }
             Ok(None) => Ok(()),
             Err(error) if error.is_out_of_time() => Err(error),
@@ -264,7 +271,7 @@ impl Search<'_> {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
             Err(error) if error.is_out_of_time() => {
-                let doubt = out_of_time(self.checks, self.runner.runs.load(Ordering::Relaxed));
+                let doubt = out_of_time(self.checks, self.runner.runs.load(Ordering::Relaxed), stage);
                 self.outcome.lock().doubt(doubt, &self.checks.accept);
             }
             Err(error) if error.is_lost_election() => self.doubt(None, error.to_string()),
@@ -295,23 +302,25 @@ impl Search<'_> {
             Scope::Steps => Vec::new(),
             Scope::Derived => given.derive(),
         };
-        let deletes = self.checks.oracles.contains(&Oracle::Deletion);
-        if deletes
+        if self.checks.oracles.contains(&Oracle::Deletion)
             && let Some(deletion) = given.with_deletion()
             && !derived.iter().any(|other| deletion.is_prefix_of(other))
         {
             derived.insert(0, deletion);
         }
-        derived.extend(self.further_samples.iter().map(|sample| given.with_sample(sample, deletes)));
+        derived.extend(project::versions(&self.further_samples.lock()).iter().map(|it| self.with_samples(given, it)));
         derived
     }
 
     /// Does everything that follows the undisturbed runs of the given steps, which are the first reference.
-    fn extend_and_perturb(&self, references: &mut Vec<Reference>) -> Result<(), Error> {
+    fn extend_and_perturb(&self, references: &mut Vec<Reference>, stage: &mut Stage) -> Result<(), Error> {
         let derived = self.derive(&references[0].sequence);
-        references.extend(self.references(&derived, &references[0], |_| true)?);
+        let deadline = self.share_of_time(3);
+        references.extend(self.references(&derived, &references[0], |it| self.admits_samples(it, deadline))?);
+        *stage = Stage::History;
         let mut history = History::new(self, &references[0]);
         let wrong_steps = history.check(references)?;
+        *stage = if self.checks.edits > 0 { Stage::Edits } else { Stage::References };
         history.deadline = self.half_time();
         // A deletion after an edit proves something only if it works without one.
         let deletion =
@@ -338,8 +347,7 @@ impl Search<'_> {
 
     /// Records the references of edits. The extra ones leave most of the remaining time to the faults.
     fn references_of_edits(&self, edited: &[Sequence], given: &Reference) -> Result<Vec<Reference>, Error> {
-        let elapsed = self.started.elapsed();
-        let deadline = elapsed + self.options.time.saturating_sub(elapsed) / 4;
+        let deadline = self.share_of_time(4);
         self.references(edited, given, |sequence| {
             let is_skipped = sequence.is_extra(sequence.first_new) && self.started.elapsed() >= deadline;
             if is_skipped {
@@ -364,7 +372,7 @@ impl Search<'_> {
     }
 
     /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
-    fn reference(&self, mut sequence: Sequence, given: Option<&Reference>) -> Result<Option<Reference>, Error> {
+    fn reference(&self, sequence: Sequence, given: Option<&Reference>) -> Result<Option<Reference>, Error> {
         let is_given = sequence.first_new == 0;
         let (runs, mut failures): (Vec<_>, Vec<_>) =
             self.record(&sequence, given)?.into_iter().partition(|run| run.symptoms.is_empty());
@@ -391,22 +399,23 @@ impl Search<'_> {
             _ => !is_given && !failures.is_empty() && !symptom.is_rejected_step(),
         };
         let skipped = format!("the derived steps `{sequence}` were not explored: {symptom}");
+        // A run that fails has no checkpoint for its last step, and the first checkpoint is that of the start.
+        let rejected = run.checkpoints.len().checked_sub(1).filter(|_| symptom.is_rejected_step());
         if is_finding {
             let replay = self.replay_without_fault(&sequence.actions, &run);
             self.outcome.lock().report.findings.push(Finding::new(replay, run));
         } else if is_given {
-            // A run that fails has no checkpoint for its last step, and the first checkpoint is that of the start.
-            let is_optional = self.checks.uses_samples(self.scenario) && sequence.actions.len() > 1;
-            let rejected = run.checkpoints.len().checked_sub(1).filter(|_| is_optional && symptom.is_rejected_step());
-            let Some(index) = rejected else { return Err(unusable(&run, &self.runner)) };
-            if !sequence.postpone(index) {
-                self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
-            }
-            return self.reference(sequence, None);
+            return match rejected.filter(|_| self.checks.uses_samples(self.scenario)) {
+                Some(index) => self.reference_of_accepted_samples(sequence, index, &run),
+                None => Err(unusable(&run, &self.runner)),
+            };
         } else if let Some(cause) = missing_crds {
             self.doubt(None, format!("{skipped}, and {cause}"));
-        } else if symptom.is_rejected_step() && sequence.adds_sample && run.checkpoints.len() == sequence.first_new {
+        } else if let Some(others) = rejected.and_then(|index| samples::other_versions(&sequence, index)) {
             self.outcome.lock().doubt(left_out(symptom), &self.checks.accept);
+            if let Some(given) = given.filter(|_| !others.is_empty()) {
+                return self.reference(self.with_samples(&given.sequence, &others), Some(given));
+            }
         } else if symptom.is_rejected_step() && self.is_required_deletion(&sequence, &run) {
             self.doubt(Some(Limit::Rejected), skipped);
         } else if symptom.is_rejected_step() {
@@ -697,6 +706,12 @@ impl Search<'_> {
         self.options.time.saturating_add(self.started.elapsed()) / 2
     }
 
+    /// Returns the time since the start at which one of some equal parts of the remaining time is over.
+    fn share_of_time(&self, parts: u32) -> Duration {
+        let elapsed = self.started.elapsed();
+        elapsed + self.options.time.saturating_sub(elapsed) / parts
+    }
+
     fn warn(&self, warning: String) {
         self.outcome.lock().report.warnings.insert(warning);
     }
@@ -734,4 +749,18 @@ fn group<'r>(
     report.findings.iter_mut().find(|finding| {
         finding.replay.is_related(actions, &perturbation.fault) && symptom.is_explained_by(&finding.symptoms)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_the_time_names_the_work_that_it_has_stopped() {
+        for (stage, cause) in
+            [(Stage::References, "undisturbed runs"), (Stage::History, "new clusters"), (Stage::Edits, "edits")]
+        {
+            assert!(out_of_time(&Checks::default(), 9, stage).message.contains(cause), "{cause}");
+        }
+    }
 }
