@@ -1,6 +1,7 @@
 //! Path arithmetic. Builds work with canonical paths, and findings name files as the user does.
 
 pub(super) use super::expansion::{children, expand, is_pattern};
+use super::work_tree::has_file;
 use std::path::{Component, Path, PathBuf};
 
 /// Translates canonical paths into the names that findings use.
@@ -60,7 +61,8 @@ impl Names {
     }
 
     /// Returns a root, and the canonical form of the first of `paths` below it that is wanted. A GitOps source's root
-    /// is not always the repository's, so each directory above `file` is tried, from the top down.
+    /// is not always the repository's, so each directory above `file` is tried, from the top down. A directory without
+    /// files is not found, because Git cannot commit it.
     pub fn find(&self, file: &str, paths: &[PathBuf], is_wanted: impl Fn(&Path) -> bool) -> Option<(PathBuf, PathBuf)> {
         let file = Path::new(file).canonicalize().ok()?;
         let top = self.top_of(&file)?;
@@ -68,7 +70,7 @@ impl Names {
         let pairs = roots.into_iter().rev().flat_map(|root| paths.iter().map(move |path| (root, root.join(path))));
         pairs
             .filter_map(|(root, path)| Some((root.to_owned(), path.canonicalize().ok()?)))
-            .find(|(_, path)| is_wanted(path))
+            .find(|(_, path)| is_wanted(path) && has_file(path))
     }
 
     /// Returns whether a source's root is a guess: a subdirectory of a Git work tree that is checked as a whole.

@@ -71,7 +71,7 @@ pub(super) fn submodules(top: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns whether a path is a file or a link, or a directory that contains one.
-fn has_file(path: &Path) -> bool {
+pub(super) fn has_file(path: &Path) -> bool {
     let mut entries = std::iter::once(path).flat_map(std::fs::read_dir).flatten().flatten();
     path.symlink_metadata().is_ok_and(|metadata| !metadata.is_dir() || entries.any(|entry| has_file(&entry.path())))
 }

@@ -98,6 +98,15 @@ fn a_change_must_not_remove_a_path_even_from_the_branch_of_a_fork() {
 }
 
 #[test]
+fn a_path_ends_with_its_last_file() {
+    let old = repository(&[("argo.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)]);
+    let new = repository(&[("argo.yaml", APPLICATION)]);
+    std::fs::create_dir_all(new.path().join("apps/empty")).unwrap();
+    let report = compare(old.path(), new.path());
+    assert_eq!(severities(&report, "does not exist"), ["error"], "{report}");
+}
+
+#[test]
 fn the_quotes_around_a_default_are_not_part_of_its_value() {
     for (default, is_rejected) in [("\"Never\"", false), ("\"Rarely\"", true)] {
         let report = check(&[("a.yaml", &JOB.replace("Never", &format!("'${{POLICY:-{default}}}'")))]);
