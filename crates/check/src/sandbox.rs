@@ -3,15 +3,16 @@
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::settings::Network;
 use apiserver::Server;
-use apiserver::admission::Chain;
 use apiserver::admission::plugins::Plugin;
 use apiserver::admission::policies::{MutatingPolicies, Policies};
+use apiserver::admission::{Admission, Attributes, Chain, Step};
 use apiserver::auth::UserInfo;
 use apiserver::catalogue::{Catalogue, Resource};
 use apiserver::conversion::Converter;
 use apiserver::request::VerdictOnly;
 use http::{Method, header};
 use http_body_util::BodyExt;
+use kinds::admission::service_account;
 use object::{Value, json, map};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::pin::Pin;
@@ -83,7 +84,9 @@ impl Sandbox {
         let runtime = builder.worker_threads(1).thread_stack_size(crate::parallel::STACK).enable_time().build()?;
         let defaults = apiserver::Options::default();
         let options = apiserver::Options {
-            admission: Arc::new(Chain::new().with(MutatingPolicies::default()).with(Policies::default())),
+            admission: Arc::new(
+                Chain::new().with(DefaultAccount).with(MutatingPolicies::default()).with(Policies::default()),
+            ),
             plugins: defaults.plugins.switched(Plugin::ServiceAccount, false).switched(Plugin::ResourceQuota, false),
             converter: Arc::new(Relabel),
             role_aggregation: false,
@@ -249,6 +252,29 @@ fn errors(status: &Value, code: http::StatusCode) -> Vec<Diagnostic> {
         [field, message] => Diagnostic::invalid(field, message),
     };
     causes.iter().map(error).collect()
+}
+
+/// Names the default ServiceAccount in a Pod without one. The plugin that does so would also need each account to exist.
+struct DefaultAccount;
+
+impl Admission for DefaultAccount {
+    fn mutate<'a>(
+        &'a self,
+        _: &'a Server,
+        attributes: Attributes<'a>,
+        object: Option<&'a mut Value>,
+        _: &'a mut Vec<String>,
+    ) -> Step<'a, bool> {
+        let lacks_account = |pod: &&mut Value| {
+            pod.str_at(&["spec", "serviceAccountName"]).is_none_or(str::is_empty) && !service_account::is_mirror(pod)
+        };
+        let pod = object.filter(|_| self.concerns(attributes.resource)).filter(lacks_account);
+        Box::pin(std::future::ready(Ok(pod.map(service_account::account_of).is_some())))
+    }
+
+    fn concerns(&self, resource: &Resource) -> bool {
+        resource.group.is_empty() && resource.plural == "pods"
+    }
 }
 
 /// Stands in for conversion webhooks. Objects are validated in their own version, before any conversion.

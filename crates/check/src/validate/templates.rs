@@ -9,6 +9,9 @@ use crate::repository::fields::{list, nodes};
 use crate::unknown::contains_placeholder;
 use object::{Value, map};
 
+/// Stands for the hash in the name of a StatefulSet's revision, which usually has this length.
+const REVISION_HASH: &str = "0000000000";
+
 /// An object that the controller of a workload or of a tenant creates.
 struct Instance {
     /// The position of its parent in the job.
@@ -83,7 +86,7 @@ pub(super) fn admit<E>(job: &Job, diagnostics: &mut [Vec<Diagnostic>], runner: &
     Ok(())
 }
 
-/// Returns the Pod and the claims that the controller of a workload creates for one replica.
+/// Returns the objects that controllers create for one replica or one run of a workload.
 fn instances(position: usize, workload: &Value) -> Vec<Instance> {
     // The controller of a custom resource may complete its template.
     let is_built_in = ["apps", "batch"].contains(&type_of(workload).0);
@@ -100,13 +103,28 @@ fn instances(position: usize, workload: &Value) -> Vec<Instance> {
             "annotations" => template.at(&["metadata", "annotations"]).cloned(),
         };
         let spec = template.get("spec").cloned();
-        let object = map! { "apiVersion" => "v1", "kind" => kind, "metadata" => metadata, "spec" => spec };
+        let version = if kind == "Job" { "batch/v1" } else { "v1" };
+        let object = map! { "apiVersion" => version, "kind" => kind, "metadata" => metadata, "spec" => spec };
         Instance { parent: position, field, object: object.into(), form: Form::Template }
     };
     let mut pod = instance(path.join("."), "Pod", name, template);
-    pod.object.set_at(&["metadata", "ownerReferences"], vec![owner(workload, name)].into());
-    let mut volumes = list(template, &["spec", "volumes"]).to_vec();
     let mut found = Vec::new();
+    let (group, _, kind) = type_of(workload);
+    let pod_owner = match kind {
+        "Deployment" => "ReplicaSet",
+        "CronJob" => "Job",
+        other => other,
+    };
+    add_owner(&mut pod.object, group, pod_owner, name);
+    if kind == "StatefulSet" {
+        let revision = format!("{name}-{REVISION_HASH}");
+        pod.object.set_at(&["metadata", "labels", "controller-revision-hash"], revision.into());
+    } else if let Some(template) = workload.at(&["spec", "jobTemplate"]) {
+        let mut job = instance("spec.jobTemplate".to_owned(), "Job", name, template);
+        add_owner(&mut job.object, group, kind, name);
+        found.push(job);
+    }
+    let mut volumes = list(template, &["spec", "volumes"]).to_vec();
     for (index, claim) in list(workload, &["spec", "volumeClaimTemplates"]).iter().enumerate() {
         let claim_name = format!("{}-{name}-0", claim.name());
         let source = map! { "claimName" => claim_name.as_str() };
@@ -126,16 +144,12 @@ fn instances(position: usize, workload: &Value) -> Vec<Instance> {
     found
 }
 
-/// Returns the owner reference of a workload's Pods. A policy can forbid the Pods that have none.
-fn owner(workload: &Value, name: &str) -> Value {
-    let (group, _, kind) = type_of(workload);
-    let kind = match kind {
-        "Deployment" => "ReplicaSet",
-        "CronJob" => "Job",
-        other => other,
-    };
+/// Gives an object its controller. A policy can forbid the objects that have none.
+fn add_owner(object: &mut Value, group: &str, kind: &str, name: &str) {
     let version = format!("{group}/v1");
-    map! { "apiVersion" => version, "kind" => kind, "name" => name, "uid" => "assumed", "controller" => true }.into()
+    let owner =
+        map! { "apiVersion" => version, "kind" => kind, "name" => name, "uid" => "assumed", "controller" => true };
+    object.set_at(&["metadata", "ownerReferences"], vec![Value::from(owner)].into());
 }
 
 fn has_unknown_amount(object: &Value) -> bool {

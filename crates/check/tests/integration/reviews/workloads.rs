@@ -119,6 +119,39 @@ spec: {policyName: a, validationActions: [Deny]}
 }
 
 #[test]
+fn the_name_of_a_stateful_set_has_to_fit_in_the_label_of_its_revision() {
+    for (length, is_rejected) in [(52, false), (53, true)] {
+        let named = database().replace("name: db", &format!("name: {}", "a".repeat(length)));
+        expect(&edit(APPLICATION, CONFIG_MAP, &named), "its Pods are rejected", is_rejected);
+    }
+}
+
+#[test]
+fn the_jobs_of_a_cron_job_are_validated() {
+    let pod = "{spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}";
+    for (label, is_rejected) in [("1.0.0", false), ("1.0.0+abc", true)] {
+        let job = format!("{{metadata: {{labels: {{chart: {label}}}}}, spec: {{template: {pod}}}}}");
+        let spec = format!("{{schedule: '@daily', jobTemplate: {job}}}");
+        let cron_job = format!("{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: a}}, spec: {spec}}}");
+        expect(&edit(APPLICATION, CONFIG_MAP, &cron_job), "are rejected", is_rejected);
+    }
+}
+
+#[test]
+fn a_pod_gets_the_default_service_account() {
+    let volumes = "volumes: [{name: t, projected: {sources: [{serviceAccountToken: {path: token}}]}}]";
+    let spec = format!("{volumes}, containers: [{{name: web, image: web}}]");
+    let pod = format!("{{apiVersion: v1, kind: Pod, metadata: {{name: a}}, spec: {{{spec}}}}}");
+    for new in [DEPLOYMENT.replace("containers:", &format!("{volumes}, containers:")), pod] {
+        for old in [CONFIG_MAP, &new.replace("image: web", "image: old")] {
+            let report = edit(APPLICATION, old, &new);
+            expect(&report, "serviceAccountName", false);
+            assert!(severities(&report, "").iter().all(|severity| severity == "note"), "{report}");
+        }
+    }
+}
+
+#[test]
 fn pod_security_is_reported_once_for_a_template() {
     let job = JOB.replace("name: a", "name: a, securityContext: {privileged: true}");
     for level in ["baseline", "privileged"] {
