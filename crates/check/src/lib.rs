@@ -32,6 +32,7 @@ mod sandbox;
 mod schemas;
 mod secrets;
 mod settings;
+mod sops;
 mod stand_in;
 mod summary;
 mod three_way;

@@ -4,12 +4,11 @@
 
 use crate::field;
 use crate::finding::{Diagnostic, Severity};
+use crate::sops::{Encryption, is_encrypted};
 use object::Value;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The start of a value that SOPS has encrypted.
-pub(crate) const CIPHERTEXT: &str = "ENC[AES256_GCM,";
 const OPENING: &str = "xq";
 const CLOSING: &str = "qx";
 const DIGITS: usize = 4;
@@ -23,8 +22,8 @@ pub(crate) struct Unknowns {
     originals: Vec<(String, String)>,
     /// Whether the object has variables that nothing is known to substitute.
     pub is_unexpected: bool,
-    /// Whether SOPS has encrypted the object itself, rather than one that it is made from.
-    pub is_encrypted: bool,
+    /// Set if SOPS has encrypted the object itself, rather than one that it is made from.
+    pub encryption: Option<Box<Encryption>>,
     /// The variables that nothing sets, in the order of their use.
     pub unset: Vec<String>,
 }
@@ -54,9 +53,8 @@ impl Unknowns {
 
     /// Removes the metadata of SOPS from an object, and replaces its encrypted values.
     pub fn hide_encrypted(&mut self, object: &mut Value) {
-        if object.at(&["sops", "mac"]).is_some() {
-            object.remove_at(&["sops"]);
-            self.is_encrypted = true;
+        if let Some(encryption) = Encryption::take(object) {
+            self.encryption = Some(encryption.into());
             rewrite(object, &mut |text| is_encrypted(text).then(|| self.placeholder(text).into()));
         }
     }
@@ -100,10 +98,6 @@ pub(crate) fn mark_outdated(old: &mut Value, names: &[String]) {
             rewrite(value, &mut |text| Some(replace_placeholders(text, &outdated).into()));
         }
     }
-}
-
-pub(crate) fn is_encrypted(text: &str) -> bool {
-    text.starts_with(CIPHERTEXT)
 }
 
 /// Replaces each string for which `replace` returns a value.

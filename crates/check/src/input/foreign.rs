@@ -2,7 +2,7 @@
 
 use super::files::name;
 use super::type_of;
-use crate::unknown::is_encrypted;
+use crate::sops::is_encrypted;
 use object::{Value, yaml};
 use std::path::Path;
 

@@ -76,7 +76,7 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                 build.copied_files = plan.copied_files(&build.manifests);
                 build.findings.extend(unmatched(plan, &build.manifests).filter(|_| !is_partial));
             }
-            for encrypted in build.manifests.extract_if(.., |manifest| crate::unknown::is_encrypted(manifest.kind())) {
+            for encrypted in build.manifests.extract_if(.., |manifest| crate::sops::is_encrypted(manifest.kind())) {
                 build.unevaluated.push((Opaque::Values, Vec::new()));
                 build
                     .findings

@@ -158,7 +158,7 @@ pub(crate) fn data(object: &Value) -> impl Iterator<Item = (&str, Option<String>
     let section = move |key: &'static str| {
         let is_encoded = key == "data" && type_of(object).2 == "Secret";
         entries(object, &[key]).map(move |(name, value)| {
-            let is_known = |text: &str| !unknown::is_encrypted(text) && !unknown::is_placeholder(text);
+            let is_known = |text: &str| !crate::sops::is_encrypted(text) && !unknown::is_placeholder(text);
             let decode = |text: &str| match is_encoded {
                 true => {
                     String::from_utf8(base64::engine::general_purpose::STANDARD.decode(text.replace('\n', "")).ok()?)

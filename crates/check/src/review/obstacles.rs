@@ -1,6 +1,6 @@
 //! The reasons why a deployer or a workload fails after a change, although the server accepts each of its objects.
 
-use super::ciphertext::{is_ciphertext, moved_ciphertext};
+use super::ciphertext::{damaged_entries, is_ciphertext, moved_ciphertext};
 use super::edits::changed_fields;
 use super::fate::Successors;
 use super::project::Projects;
@@ -57,6 +57,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             warnings
                 .push(format!("{} is not known to decrypt it, so the cluster gets SOPS's ciphertext", deployer.name));
         }
+        warnings.extend(damaged_entries(before, entry));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());

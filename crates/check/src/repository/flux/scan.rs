@@ -57,7 +57,7 @@ impl Scan {
             return self.resources.push(file.path);
         }
         match file::fragments(&file.path, "") {
-            Ok(all) if all.iter().any(|it| crate::unknown::is_encrypted(type_of(&it.value).2)) => {
+            Ok(all) if all.iter().any(|it| crate::sops::is_encrypted(type_of(&it.value).2)) => {
                 self.encrypted.push(file.path);
             }
             Ok(all) if all.iter().all(|it| decodes(&it.value)) => {

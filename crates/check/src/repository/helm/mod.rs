@@ -32,7 +32,8 @@ use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::input::place::{Fragment, Place};
 use crate::inventory::{Packaging, Tool};
-use crate::unknown::{CIPHERTEXT, Unknowns};
+use crate::sops::CIPHERTEXT;
+use crate::unknown::Unknowns;
 use object::{Value, json, yaml};
 use std::path::PathBuf;
 

@@ -9,6 +9,7 @@ mod coverage;
 mod deletions;
 mod dependencies;
 mod derivations;
+mod encryption;
 mod generators;
 mod handovers;
 mod hazards;
