@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -40,6 +40,8 @@ def find(path: str) -> Json:
 
 def reconcile(database: Json) -> None:
     name, uid = database["metadata"]["name"], database["metadata"]["uid"]
+    if "pauses" in BUGS and database["spec"].get("paused"):
+        return
     if "defaults" in BUGS and "tier" not in database["spec"]:
         database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
         send("PUT", f"{DATABASES}/{name}", database)
@@ -177,6 +179,9 @@ def reconcile(database: Json) -> None:
             send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-0", "ownerReferences": [owner]}}, tolerated=409)
         status = {"conditions": [{"type": "Synced", "status": str(is_valid)}]}
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": status}, tolerated=409)
+    if "fails-in-company" in BUGS:
+        is_last = json.load(send("GET", DATABASES))["items"][-1]["metadata"]["name"] == name
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": is_last}}, tolerated=409)
     if "reports-peers" in BUGS:
         conditions = [{"type": "Ready", "status": "True"}, {"type": "PeersReady", "status": str(data["replicas"] == "2")}]
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"conditions": conditions}}, tolerated=409)

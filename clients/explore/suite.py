@@ -476,6 +476,38 @@ def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
     assert report["planned"] > 0, report
 
 
+def test_a_later_sample_must_not_break_an_earlier_one(work: Path) -> None:
+    samples = {"other.yaml": (HERE / "small.yaml").read_text().replace("name: db", "name: other")}
+    arguments = [f"--operator='{HERE}/settings.py' fails-in-company", "--edits=0", "--service-account=none", "-ojson"]
+    expect(explore_project(work, 2, samples, *arguments).stdout, "Database default/db is no longer ready")
+
+
+def test_a_paused_resource_keeps_its_objects_beside_another(work: Path) -> None:
+    (work / "two").write_text("---\n".join((HERE / "small.yaml").read_text().replace("name: db", f"name: {name}") for name in "ab"))
+    arguments = [with_field(work, "paused: {type: boolean}"), "--operator=./settings.py pauses", "--edits=6", f"{work}/two", "-ojson"]
+    assert json.loads(explore(work, 0, *arguments).stdout)["fields"]["Database:spec.paused"] == "inconclusive"
+
+
+def test_the_new_fields_of_a_later_api_version_are_edited(work: Path) -> None:
+    crd = (HERE / "crd.yaml").read_text()
+    later = crd[crd.index("  - name: v1") :].replace("v1", "v2").replace("{replicas:", "{level: {type: string}, replicas:")
+    (work / "crd").write_text(crd.replace("storage: true", "storage: false") + later)
+    (work / "later").write_text((HERE / "small.yaml").read_text().replace("/v1", "/v2"))
+    arguments = [f"--setup={work}/crd", "--operator=./settings.py", "--edits=4", "small.yaml", f"{work}/later", "-ojson"]
+    assert json.loads(explore(work, 0, *arguments).stdout)["fields"] == {"Database:spec.level": "no-effect", "Database:spec.replicas": "applied"}
+
+
+def test_a_rejected_manifest_reveals_no_password(work: Path) -> None:
+    secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: %s}"
+    database = "{apiVersion: example.com/v1, kind: Database, metadata: {name: a}, spec: {password: 83749261}}"
+    crd = with_field(work, "password: {type: string}")
+    for manifest in [database, *(secret % data for data in ["{pin: 83749261}", "{a: {b: x83749261}}", "[x83749261]", "a=83749261"])]:
+        (work / "bad").write_text(manifest)
+        result = explore(work, 2, crd, f"--setup={work}/bad", "--operator=./settings.py", "small.yaml")
+        expect(result.stderr, "was rejected", "expected")
+        assert "83749261" not in result.stdout + result.stderr, result
+
+
 def test_one_run_finds_all_further_rejected_samples(work: Path) -> None:
     invalid = (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: many")
     samples = {f"{name}.yaml": invalid.replace("name: db", f"name: {name}") for name in ["a", "b", "c", "db"]}

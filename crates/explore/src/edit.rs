@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt;
 
+/// Parts of the fields and values that tell an operator to leave a resource alone.
+const PAUSES: [&str; 5] = ["pause", "suspend", "unmanaged", "freeze", "frozen"];
+
 /// Sets or removes a field of one of a step's objects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -35,7 +38,8 @@ impl Edit {
 
     /// Returns whether it may tell the operator to leave the resource alone, even when that is deleted.
     pub fn pauses(&self) -> bool {
-        self.leaves().any(|(path, _)| path.contains("pause") || path.contains("suspend"))
+        let mut settings = self.leaves().filter(|(_, value)| *value != false);
+        settings.any(|(path, value)| PAUSES.iter().any(|word| format!("{path}={value}").to_lowercase().contains(word)))
     }
 
     /// Returns whether it enables a feature, which cannot be a request to leave the resource alone.

@@ -27,7 +27,8 @@ static WORD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[A-Z]?[a-z]
 /// Matches the statement that a change is not permitted. The error of a failed attempt, such as "cannot connect", is none.
 static REFUSAL: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let change = "(be )?(chang|decreas|disabl|lower|reduc|remov|revert|shr[iu]nk)";
-    Regex::new(&format!("(?i)downgrad|unsupported|not ?(allowed|supported)|(cannot|can't|must not) ?{change}")).ok()
+    let prohibition = format!("(cannot|can't|must not) ?({change}|be ?(edit|modif|updat))");
+    Regex::new(&format!("(?i)downgrad|immutable|unsupported|not ?(allowed|supported)|{prohibition}")).ok()
 });
 
 /// The message of one field of a status, in ascending order of precedence.
@@ -284,7 +285,12 @@ fn signal(id: &Id, object: Option<&Object>, path: &str, value: &Value) -> Signal
         _ if name.starts_with(".conditions.") && is_empty => Signal::Nothing,
         _ if reports_readiness(path) && is_halted => Signal::Problem,
         _ if is_phase(path) && names_failure(text(value)) => Signal::Problem,
-        _ if is_idle(id, name, value) && !names_problem && !names_failure(reason) => Signal::Nothing,
+        _ if (is_idle(id, name, value) || is_false && is_switched_off(reason))
+            && !names_problem
+            && !names_failure(reason) =>
+        {
+            Signal::Nothing
+        }
         _ if is_phase(path) && readiness == Readiness::NotReady && object.is_none_or(has_one_phase) => Signal::Problem,
         ".message" | ".reason" if mentions(text(value), &PROBLEMS) => Signal::Nothing,
         _ if is_empty => Signal::Nothing,
@@ -300,11 +306,17 @@ fn signal(id: &Id, object: Option<&Object>, path: &str, value: &Value) -> Signal
 /// Returns whether a field only reports that an occasional activity is not due, as `UpgradeAvailable=False` and
 /// `backupState: Pending` do. For a kind such as Backup, that activity is the work itself.
 fn is_idle(id: &Id, name: &str, value: &Value) -> bool {
-    let is_occasional =
-        |word: String| ACTIVITIES.contains(&word.trim_end_matches('s')) && !mentions(&id.kind, &[&word]);
+    let is_occasional = |word: String| {
+        word == "new" || ACTIVITIES.contains(&word.trim_end_matches('s')) && !mentions(&id.kind, &[&word])
+    };
     let is_unavailable = (*value == false || value == "False") && words(name).any(|word| word == "available");
     let is_waiting = names_phase(name) && mentions(text(value), &["pending", "waiting"]);
     (is_unavailable || is_waiting) && words(name).any(is_occasional)
+}
+
+/// Returns whether the reason of a condition says that the user has not asked for its feature.
+fn is_switched_off(reason: &str) -> bool {
+    ["Disabled", "NotEnabled", "NotRequested"].iter().any(|end| reason.ends_with(end))
 }
 
 /// Returns whether a phase or a reason names a failure, as `InstallFailed` does, and `NoError` does not.
@@ -552,6 +564,9 @@ mod tests {
             (unready("message", "the volume cannot be shrunk"), 1),
             (unready("reason", "VersionNotSupported"), 1),
             (json!({"phase": "Failed", "message": "refusing to downgrade from 16 to 15"}), 1),
+            (unready("message", "spec.engine is immutable"), 1),
+            (unready("message", "the engine cannot be modified"), 1),
+            (unready("message", "cannot update the Deployment: timeout"), 0),
             (rejected("True"), 1),
             (rejected("False"), 0),
             (unready("message", "cannot connect: connection refused"), 0),
@@ -570,6 +585,9 @@ mod tests {
         for (kind, status, expected) in [
             ("Db", unmet("UpgradeAvailable", "UpToDate"), 0),
             ("Db", json!({"updatesAvailable": false}), 0),
+            ("Db", unmet("NewVersionAvailable", ""), 0),
+            ("Db", unmet("MetricsReady", "MetricsDisabled"), 0),
+            ("Db", unmet("Ready", "Disabled"), 1),
             ("Db", json!({"backupState": "Pending"}), 0),
             ("Db", unmet("UpgradeAvailable", "CheckFailed"), 1),
             ("Db", unmet("UpgradeComplete", ""), 1),

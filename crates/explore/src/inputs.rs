@@ -79,6 +79,14 @@ pub(crate) fn removals(actions: &[Action]) -> Vec<usize> {
     (1..).zip(actions).filter(|(_, action)| removes(action)).map(|(step, _)| step).collect()
 }
 
+/// Returns whether the last step deletes an object that another step has applied beside a remaining custom resource.
+pub(crate) fn deletes_shared_object(actions: &[Action]) -> bool {
+    let Some((last @ Action { step: Step::Delete(_), .. }, earlier)) = actions.split_last() else { return false };
+    let fresh = fresh(actions);
+    let remains = |it: &Manifest| it.id.builtin_kind().is_empty() && fresh.iter().any(|action| action.declares(&it.id));
+    earlier.iter().any(|action| action.overlaps(last) && action.manifests.iter().any(remains))
+}
+
 /// Returns whether extra objects were already among the differences right after a removal.
 pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) -> bool {
     let Some((object, count)) = difference.surplus() else { return false };
@@ -394,6 +402,18 @@ mod tests {
 
     fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differences {
         super::classify(actions, &Checkpoint::default(), differences)
+    }
+
+    #[test]
+    fn a_deletion_can_take_a_part_of_another_step() {
+        for (text, expected) in [
+            ("a1+s1 b1+s1 -b1+s1", true),
+            ("a1+s1 b1+s1 -b1+s1 -a1+s1", false),
+            ("a1 b1+s1 -b1+s1", false),
+            ("a1+s1 b1+s1", false),
+        ] {
+            assert_eq!(deletes_shared_object(&steps(text)), expected, "{text}");
+        }
     }
 
     #[test]

@@ -151,6 +151,10 @@ impl Manifest {
         own == other
     }
 
+    pub fn api_version(&self) -> &str {
+        self.object.str_at(&["apiVersion"]).unwrap_or_default()
+    }
+
     /// Returns whether this is the CRD of an object.
     pub fn defines(&self, id: &Id) -> bool {
         self.id.builtin_kind() == "CustomResourceDefinition"

@@ -100,7 +100,7 @@ pub(crate) fn versions(samples: &[Action]) -> Vec<Vec<Action>> {
     groups
 }
 
-/// Returns for each sample whether it only repeats some kinds, and no sample but its own versions has or refers to its
+/// Returns for each sample whether it only repeats some kinds and API versions, and no sample but its own versions has or refers to its
 /// objects. Each such sample would make every run longer, and add about as many perturbations as the first.
 fn are_further(samples: &[Action]) -> Vec<bool> {
     let content = |manifest: &Manifest| {
@@ -115,11 +115,16 @@ fn are_further(samples: &[Action]) -> Vec<bool> {
     };
     let mut further = Vec::new();
     let mut counts = BTreeMap::<&str, usize>::new();
+    let mut types = BTreeSet::new();
     for sample in samples {
         let ids = || sample.manifests.iter().map(|manifest| &manifest.id);
         let kinds = Vec::from_iter(ids().filter(|id| id.builtin_kind().is_empty()).map(|id| id.kind.as_str()));
+        let known = types.len();
+        let resources = sample.manifests.iter().filter(|manifest| manifest.id.builtin_kind().is_empty());
+        types.extend(resources.map(|manifest| (manifest.api_version(), &manifest.id.kind)));
         further.push(
             !kinds.is_empty()
+                && types.len() == known
                 && kinds.iter().all(|kind| counts.get(kind).is_some_and(|count| *count >= SAMPLES_PER_KIND))
                 && !ids().any(|id| id.builtin_kind() == "Namespace" || is_shared(id, sample)),
         );
@@ -357,18 +362,18 @@ mod tests {
 
     #[test]
     fn the_further_versions_of_a_resource_share_a_sequence() {
-        let mut samples = versioned("a1 b1 c1 d1 e1 a2 d2 a3");
+        let mut samples = versioned("a1 b1 c2 d1 e1 a2 d2 b3");
         let further = take_further_samples(&mut samples);
         let given = Sequence::new(samples, 0);
         let sequences = versions(&further).into_iter().map(|group| given.with_samples(&group, true).to_string());
-        let expected = ["a1 b1 c1 d1 d2 delete:d2", "a1 b1 c1 e1 delete:e1", "a1 b1 c1 a2 a3 delete:a3"];
+        let expected = ["a1 b1 c2 b3 d1 d2 delete:d2", "a1 b1 c2 b3 e1 delete:e1", "a1 b1 c2 b3 a2 delete:a2"];
         assert_eq!(Vec::from_iter(sequences), expected);
     }
 
     #[test]
     fn a_further_sample_takes_the_place_of_a_rejected_one() {
         let mut further = versioned("d1 d2 e1");
-        assert!(take_substitutes(&versioned("a1 b1 c1"), &mut further).is_empty());
+        assert!(take_substitutes(&versioned("a1 b1 c2"), &mut further).is_empty());
         assert_eq!(Sequence::describe(&take_substitutes(&versioned("b1"), &mut further)), "d1 d2");
         assert_eq!(Sequence::describe(&further), "e1");
     }

@@ -70,6 +70,19 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
     }
 }
 
+/// Masks the message with which the server rejects a manifest. No commit has made its confidential values known.
+pub(super) fn mask_rejection(manifest: &Value, message: &str) -> String {
+    let mut secrets = Redactor::default();
+    if manifest["kind"] != "Secret" {
+        let credentials = declared_credentials(&manifest["spec"]);
+        credentials.iter().for_each(|credential| secrets.note_values(&credential.as_str().into()));
+        return secrets.redact(message);
+    }
+    note(&mut secrets, manifest);
+    // A value of the wrong type follows in Go's syntax, and can have several lines.
+    secrets.redact(message.split_once(", got ").map_or(message, |(expectation, _)| expectation))
+}
+
 /// The whole values of Secrets that the name of an object must not reveal, in the lowercase that a name requires.
 #[derive(Debug, Default)]
 pub(super) struct Credentials {

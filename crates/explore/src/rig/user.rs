@@ -1,7 +1,8 @@
 //! The user, who takes steps in order while the run goes on.
 
 use super::read_back::{LostField, lost_fields};
-use super::{Cluster, Load, Process, Topic, last_lines};
+use super::{Cluster, Load, Process, Topic, last_lines, secrets};
+use crate::edit::to_json;
 use crate::scenario::{Action, Manifest, Step};
 use crate::state::Id;
 use client::{Client, DeleteParams, Patch, PatchParams};
@@ -24,7 +25,7 @@ pub(crate) enum StepError {
     #[error("{0} is still being deleted")]
     Terminating(Id),
     #[error("{0} was rejected: {1}")]
-    Rejected(Id, client::Error),
+    Rejected(Id, String),
     #[error("{0}; last output: {1:?}")]
     Command(ExitStatus, String),
 }
@@ -132,9 +133,11 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<Vec<Lost
     if is_deletion {
         manifests.reverse();
     }
-    for Manifest { id, object } in manifests {
-        let rejected = |error| StepError::Rejected(id.clone(), error);
-        let resource = client.resource_of(object.str_at(&["apiVersion"]).unwrap_or_default(), &id.kind).await;
+    for manifest @ Manifest { id, object } in manifests {
+        let rejected = |error: client::Error| {
+            StepError::Rejected(id.clone(), secrets::mask_rejection(&to_json(object), &error.to_string()))
+        };
+        let resource = client.resource_of(manifest.api_version(), &id.kind).await;
         let resource = resource.map_err(rejected)?.ok_or_else(|| StepError::Unserved(id.clone()))?;
         let api = client.api(&resource);
         let namespace = if id.namespace.is_empty() { "default" } else { &id.namespace };

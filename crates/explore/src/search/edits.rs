@@ -184,16 +184,22 @@ impl History<'_> {
         Ok(sequences)
     }
 
-    /// Returns the edits of each custom resource, in the first step that applies it.
+    /// Returns the edits of each custom resource, in the first step that applies it. A later step in another API
+    /// version adds the edits of its new fields.
     fn cases(&self) -> Vec<Case> {
         let actions = &self.given.sequence.actions;
         let mut cases = Vec::new();
         for (index, action) in actions.iter().enumerate().filter(|(_, it)| matches!(it.step, Step::Apply(_))) {
             for manifest in &action.manifests {
-                if actions[..index].iter().any(|earlier| earlier.declares(&manifest.id)) {
+                let earlier = actions[..index].iter().flat_map(|earlier| &earlier.manifests);
+                let earlier = Vec::from_iter(earlier.filter(|it| it.declares(&manifest.id)));
+                if earlier.iter().any(|it| it.api_version() == manifest.api_version()) {
                     continue;
                 }
-                let Some(candidates) = self.candidates(manifest, &[]) else { continue };
+                let Some(mut candidates) = self.candidates(manifest, &[]) else { continue };
+                let known = earlier.iter().filter_map(|it| self.candidates(it, &[])).flatten();
+                let known = BTreeSet::from_iter(known.filter(|it| it.edit.is_some()).map(|it| it.field));
+                candidates.retain(|candidate| !known.contains(&candidate.field));
                 if index >= self.given.declarative_steps() {
                     self.search
                         .warn(format!("{} was not edited, because a command changes objects before it", manifest.id));

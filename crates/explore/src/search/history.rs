@@ -1,6 +1,7 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{ATTEMPTS, REFERENCES, Search};
+use crate::edit::Edit;
 use crate::evidence::{declining, halted, obstacles, problems};
 use crate::inputs::{self, Differences};
 use crate::recording::{Course, Recording};
@@ -293,7 +294,9 @@ impl<'a> History<'a> {
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
         // A correct rollout stops at the first Pod of manifests whose Pods do not start in a new cluster either.
         let is_stalled = awaits_pods && has_unready_pods(state);
-        if !wrong.is_empty() && (has_new_problem || is_stalled) {
+        // A resource that is paused from the start never gets the objects that it keeps in an existing cluster.
+        let is_paused = has_surplus && actions.last().is_some_and(|last| last.edits.iter().any(Edit::pauses));
+        if !wrong.is_empty() && (has_new_problem || is_stalled || is_paused) {
             return Ok(Comparison::Impossible(Failure::default()));
         }
         let is_unproved = |difference: &Symptom| self.search.is_unproved(difference, state, &fresh.states);
@@ -410,6 +413,7 @@ impl<'a> History<'a> {
 }
 
 /// Returns the steps up to each one whose history a reference has to show: it replaces a manifest, or destroys data.
+/// The user has not asked for a state in which a derived deletion has taken a part of another step.
 fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
     let Sequence { actions, first_new, .. } = &reference.sequence;
     let steps = (*first_new).max(1)..=reference.declarative_steps();
@@ -418,7 +422,9 @@ fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
         let runs = reference.runs.read_recursive();
         reference::losses_in(&runs[0], step).is_some_and(|losses| losses.destroyed().next().is_some())
     };
-    steps.map(|step| &actions[..step]).filter(move |prefix| inputs::has_history(prefix) || destroys_data(prefix.len()))
+    let prefixes = steps.map(|step| &actions[..step]);
+    let prefixes = prefixes.filter(|prefix| *first_new == 0 || !inputs::deletes_shared_object(prefix));
+    prefixes.filter(move |prefix| inputs::has_history(prefix) || destroys_data(prefix.len()))
 }
 
 /// Returns whether a difference may remain because the operator declines the last of some steps, which is a generated

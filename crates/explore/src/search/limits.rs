@@ -75,6 +75,9 @@ impl Search<'_> {
             self.warn("--pending-pods keeps Pods from starting, so the work that follows was not explored".to_owned());
         }
         let is_unready = self.note_shortcomings(&runs[0], is_declared);
+        if is_declared && self.checks.uses_samples(self.scenario) {
+            self.note_broken_samples(&reference.sequence.actions, &runs[0]);
+        }
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
         let has_findings = !self.outcome.lock().report.findings.is_empty();
         // A finding can cut the steps short, and a resource that is never ready has its own doubt.
@@ -169,6 +172,20 @@ impl Search<'_> {
             }
         }
         is_unready
+    }
+
+    /// Records the resources that have been ready, but no longer are once all samples are applied. Steps that the user has
+    /// written can be meant to cause that.
+    fn note_broken_samples(&self, actions: &[Action], run: &Recording) {
+        let applied = actions.iter().take_while(|action| matches!(action.step, Step::Apply(_))).count();
+        let (Some(states), strictness) = (run.checkpoints.get(..=applied), self.runner.rules.strictness) else {
+            return;
+        };
+        for id in &evidence::never_ready(&states[applied..], strictness) - &evidence::never_ready(states, strictness) {
+            let complaint = last_complaint(run, id).map(|text| format!(" ({text})")).unwrap_or_default();
+            let steps = Sequence::describe(&actions[..applied]);
+            self.doubt(Some(Limit::NeverReady), format!("{id} is no longer ready after `{steps}`{complaint}"));
+        }
     }
 
     /// Records the fields on which the references disagree, and the doubts that follow from them.
