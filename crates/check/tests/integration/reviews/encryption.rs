@@ -76,3 +76,19 @@ fn the_length_of_encrypted_data_shows_that_it_is_not_base64() {
         assert_eq!(problems(CONFIG_MAP, &new, "base64"), expected, "{new}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn only_a_known_certificate_or_key_can_be_malformed() {
+    let unknown = encrypted(100, "str");
+    let certificate = r#""-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n""#;
+    for (section, certificate, key, expected) in [
+        ("data", &*unknown, encrypted(104, "str"), &[][..]),
+        ("stringData", &unknown, "'${V}'".to_owned(), &[]),
+        ("stringData", certificate, "'${V}'".to_owned(), &[]),
+        ("stringData", "text", "'${V}'".to_owned(), &["warning"]),
+    ] {
+        let new = secret(section, &format!("tls.crt: {certificate}, tls.key: {key}")) + "type: kubernetes.io/tls";
+        assert_eq!(problems(CONFIG_MAP, &new.replace("encrypted_regex", "other"), "PEM"), expected, "{new}");
+    }
+}
