@@ -9,10 +9,12 @@ use super::watched::Watched;
 use super::{Change, Review, diff, is_accepted, loss, names, namespaces, ownership, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
+use crate::input::origin::scalar_text;
 use crate::inventory::{Deployer, Entry, Hazard, Method, Retained, Tool, Update, has_argo_option, has_flux_option};
 use crate::proof::{Doubt, Judgement};
-use crate::repository::fields::{given, text};
 use crate::unknown::has_placeholder;
+use crate::upgrade::is_default_class;
+use kinds::quantity::Quantity;
 use object::Value;
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -44,7 +46,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
         warnings.extend(before.and_then(|before| unapplied_hook(before, entry)));
         warnings.extend(before.and_then(|before| retained_edit(before, entry)));
-        warnings.extend(before.and_then(|before| static_resize(review, before, entry)));
+        warnings.extend(before.and_then(|before| unproven_resize(review, before, entry)));
         warnings.extend(before.and_then(|before| lost_substitution(before, entry)));
         if before.is_none() {
             warnings.extend(moved_ciphertext(review, entry));
@@ -149,33 +151,25 @@ fn unchecked_quota(quotas: &[&Entry], before: Option<&Entry>, after: &Entry) -> 
         .then(|| format!("not checked: whether the namespace stays within ResourceQuota {quota}"))
 }
 
-/// Reports a new size for a claim of a static volume, if the files lack the class that would decide on it.
-fn static_resize(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
+/// Reports a claim that grows, if the files lack its class. The server has then only assumed that the class allows it.
+fn unproven_resize(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
     let claim = Some(&after.manifest.value).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
-    let class = given(claim, &["spec", "storageClassName"]);
-    let is_taken = |volume: &Value| {
-        review.new.entries.iter().any(|it| given(&it.manifest.value, &["spec", "volumeName"]) == Some(volume.name()))
+    let sizes = [&before.manifest.value, claim].map(|it| it.at(&["spec", "resources", "requests", "storage"]));
+    let [old, new] = sizes.map(|size| Quantity::parse(&scalar_text(size?)?).ok());
+    let may_grow = old.zip(new).map_or(sizes[0] != sizes[1], |(old, new)| old < new);
+    let class = claim.str_at(&["spec", "storageClassName"]);
+    let is_class = |Entry { manifest, deployer, .. }: &Entry| {
+        manifest.kind() == "StorageClass"
+            && class.map_or_else(|| is_default_class(&manifest.value), |class| class == manifest.name())
+            && deployer.site.may_overlap(&after.deployer.site)
+            && !deployer.is_unused()
     };
-    let is_offered = |volume: &Value| match volume.at(&["spec", "claimRef"]) {
-        Some(owner) => ["name", "namespace"].map(|key| text(owner, &[key])) == [claim.name(), claim.namespace()],
-        None => {
-            claim.str_at(&["spec", "storageClassName"]) == Some(text(volume, &["spec", "storageClassName"]))
-                && !is_taken(volume)
-        }
-    };
-    let may_bind = |other: &&Entry| {
-        other.manifest.kind() == "PersistentVolume"
-            && other.deployer.site.may_overlap(&after.deployer.site)
-            && is_offered(&other.manifest.value)
-    };
-    let is_class = |other: &Entry| other.manifest.kind() == "StorageClass" && Some(other.manifest.name()) == class;
-    let size = ["spec", "resources", "requests", "storage"];
-    if before.manifest.value.at(&size) == claim.at(&size) || review.new.entries.iter().any(is_class) {
+    // The server rejects the growth of a claim whose class is empty.
+    if !may_grow || class == Some("") || review.new.entries.iter().any(is_class) {
         return None;
     }
-    let offered = || Some(review.new.entries.iter().find(may_bind)?.manifest.name());
-    let volume = given(claim, &["spec", "volumeName"]).or_else(offered)?;
-    Some(format!("it is bound to the static volume {volume}, so resizing fails unless a StorageClass allows expansion"))
+    let class = class.map_or("the default StorageClass".to_owned(), |name| format!("StorageClass {name}"));
+    Some(format!("resizing fails unless {class}, which is not among the files, allows expansion"))
 }
 
 /// Reports a field whose variable Flux has substituted only before the change.

@@ -243,8 +243,30 @@ fn a_static_volume_that_grows_and_a_port_that_a_rollout_lacks_are_warnings() {
  spec: {template: {metadata: {labels: {a: b}}, spec: {containers: [{ports: [{name: http}]}]}}}}";
     let new = old.replace("1Gi", "2Gi").replace("Port: http", "Port: htp");
     let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
-    assert_eq!(severities(&report, "static volume v"), ["warning"], "{report}");
+    assert_eq!(severities(&report, "resizing fails"), ["warning"], "{report}");
     assert_eq!(severities(&report, "Rollout web has no port named htp"), ["warning"], "{report}");
+}
+
+#[test]
+fn only_its_class_proves_that_a_claim_can_grow() {
+    let class = "---\n{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: a, allowVolumeExpansion: true,
+ metadata: {name: fast, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}}";
+    let fixed = class.replace("Expansion: true", "Expansion: false");
+    for (old, size, expected) in [
+        (claim_of_class("fast"), "2Gi", &["warning"][..]),
+        (CLAIM.to_owned(), "2Gi", &["warning"]),
+        (claim_of_class("slow") + class, "2Gi", &["warning"]),
+        (claim_of_class("fast"), "1024Mi", &[]),
+        (claim_of_class("fast") + class, "2Gi", &[]),
+        (CLAIM.to_owned() + class, "2Gi", &[]),
+        (claim_of_class("fast") + &fixed, "2Gi", &["error"]),
+        (CLAIM.to_owned() + &fixed, "2Gi", &["error"]),
+        (claim_of_class(""), "2Gi", &["error"]),
+    ] {
+        let new = old.replace("1Gi", size);
+        let report = review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", &old)], &[("apps/a.yaml", &new)]);
+        assert_eq!(severities(&report, "resiz"), expected, "{new}: {report}");
+    }
 }
 
 #[test]
@@ -308,26 +330,4 @@ fn the_namespace_of_an_unchanged_application_that_deploys_itself_is_watched() {
     let application = application.replace("argocd}\nspec", "'{{ .Release.Namespace }}'}\nspec");
     let files = [CHART, (TEMPLATE, &application.replace("path: apps", "path: chart"))];
     expect(&review(&files, &[]), "not known to watch", false);
-}
-
-#[test]
-fn a_claim_can_get_a_static_volume_without_naming_it() {
-    let claim = claim_of_class("manual");
-    for (binding, is_static) in [
-        ("storageClassName: manual", true),
-        ("storageClassName: manual, claimRef: {namespace: default, name: data}", true),
-        ("storageClassName: manual, claimRef: {namespace: default, name: other}", false),
-        ("storageClassName: manual, claimRef: {namespace: other, name: data}", false),
-        ("storageClassName: other", false),
-    ] {
-        let spec = "capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], nfs: {server: nas, path: /a}";
-        let volume =
-            format!("{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: v}}, spec: {{{spec}, {binding}}}}}");
-        let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", &claim), ("apps/v.yaml", &volume)];
-        expect(&review(&files, &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))]), "static volume v", is_static);
-        let restored = claim.replace("data", "restored").replace("spec: {", "spec: {volumeName: v, ");
-        let files = [&files[..], &[("apps/b.yaml", &restored)]].concat();
-        let report = review(&files, &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))]);
-        expect(&report, "static volume v", is_static && binding.contains("claimRef"));
-    }
 }
