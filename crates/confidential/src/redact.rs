@@ -160,7 +160,17 @@ fn after_character(text: &str, character: char) -> Option<&str> {
     let after_unit = |rest, unit: &u16| after_code(str::trim_start_matches(rest, '\\'), 'u', 4, (*unit).into());
     let in_json = character.encode_utf16(&mut [0; 2]).iter().try_fold(text, after_unit);
     let by_number = after_code(unquoted, 'x', 2, character.into()).or(after_code(unquoted, 'U', 8, character.into()));
-    in_url.or(in_bytes).or(in_json).or(by_number).or_else(|| match character {
+    let spellings: &[&str] = match character {
+        '&' => &["&amp;"],
+        '<' => &["&lt;"],
+        '>' => &["&gt;"],
+        '"' => &["&quot;", "&#34;"],
+        // The last three are those of SQL and of shells.
+        '\'' => &["&apos;", "&#39;", "&#x27;", "''", r"'\''", r#"'"'"'"#],
+        _ => &[],
+    };
+    let spelt = spellings.iter().find_map(|spelling| text.strip_prefix(spelling));
+    in_url.or(in_bytes).or(in_json).or(by_number).or(spelt).or_else(|| match character {
         // Each further quotation doubles the backslashes.
         '\\' => Some(unquoted),
         ' ' => text.strip_prefix([' ', '+']),
@@ -229,6 +239,15 @@ mod tests {
         redactor.note_values(&"pä\tss😀1".into());
         for form in [r"p\xc3\xa4\tss\xf0\x9f\x98\x801", r"p\xe4\tss\U0001f6001", r"p\u00e4\tss\ud83d\ude001"] {
             assert_eq!(redactor.redact(&format!("b'{form}'")), "b'***'");
+        }
+    }
+
+    #[test]
+    fn a_value_is_removed_in_xml_sql_and_shell_commands() {
+        let mut redactor = Redactor::default();
+        redactor.note_values(&"a&b'c<def".into());
+        for form in ["a&amp;b&#39;c&lt;def", "a&b''c<def", r"a&b'\''c<def", r#"a&b'"'"'c<def"#] {
+            assert_eq!(redactor.redact(&format!("'{form}'")), "'***'");
         }
     }
 
