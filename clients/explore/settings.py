@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`,
+It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
 `injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
@@ -42,6 +42,13 @@ def reconcile(database: Json) -> None:
     name, uid = database["metadata"]["name"], database["metadata"]["uid"]
     if "pauses" in BUGS and database["spec"].get("paused"):
         return
+    if "finalizes" in BUGS:
+        is_deleted = "deletionTimestamp" in database["metadata"]
+        finalizers = [] if is_deleted and not database["spec"].get("protected") else ["example.com/db"]
+        if database["metadata"].get("finalizers") != finalizers:
+            send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": finalizers}})
+        if is_deleted:
+            return
     if "defaults" in BUGS and "tier" not in database["spec"]:
         database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
         send("PUT", f"{DATABASES}/{name}", database)
@@ -199,6 +206,8 @@ def reconcile(database: Json) -> None:
         backup = {"apiVersion": "example.org/v1", "kind": "Backup", "metadata": metadata}
         send("POST", "/apis/example.org/v1/namespaces/default/backups", backup, tolerated=409)
     if "always-fails" in BUGS:
+        print(f'ERROR Reconciler error {{"name": "{name}", "error": "no owner"}}\n' * 4, flush=True)
+    if "fails-alone" in BUGS and data["replicas"] == "1" and len(json.load(send("GET", DATABASES))["items"]) == 1:
         print(f'ERROR Reconciler error {{"name": "{name}", "error": "no owner"}}\n' * 4, flush=True)
     if "fails-without-crd" in BUGS:
         print('ERROR Reconciler error: no matches for kind "Backup" in version "example.org/v1"')

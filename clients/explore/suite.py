@@ -722,6 +722,18 @@ def test_a_reconciliation_that_keeps_failing_is_no_result(work: Path) -> None:
     expect(undisturbed(work, 2, "always-fails", "small.yaml").stderr, 'a recurring "Reconciler error" for "db"')
 
 
+def test_neither_a_deletion_nor_a_similar_name_ends_a_failure(work: Path) -> None:
+    (work / "similar").write_text((HERE / "small.yaml").read_text().replace("name: db", "name: db-ha"))
+    for step in ["delete:small.yaml", f"{work}/similar"]:
+        expect(undisturbed(work, 2, "fails-alone finalizes", "small.yaml", step).stderr, 'a recurring "Reconciler error" for "db"')
+    undisturbed(work, 0, "fails-alone finalizes", "small.yaml", "large.yaml")
+
+
+def test_an_edit_may_protect_its_resource_from_deletion(work: Path) -> None:
+    arguments = [with_field(work, "protected: {type: boolean}"), "--operator=./settings.py finalizes", "--edits=4", "--oracle=deletion"]
+    assert json.loads(explore(work, 0, *arguments, "small.yaml", "-ojson").stdout)["fields"]["Database:spec.protected"] == "applied"
+
+
 def test_a_crash_after_a_large_write_ends(work: Path) -> None:
     inject(work, 0, "large", {"type": "crash", "write": {"verb": "create", "resource": "configmaps", "nth": 1}})
 

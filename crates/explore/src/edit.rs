@@ -38,8 +38,18 @@ impl Edit {
 
     /// Returns whether it may tell the operator to leave the resource alone, even when that is deleted.
     pub fn pauses(&self) -> bool {
+        self.asks_for(&PAUSES)
+    }
+
+    /// Returns whether it may tell the operator to keep its finalizer.
+    pub fn prevents_deletion(&self) -> bool {
+        self.pauses() || self.asks_for(&["protect"])
+    }
+
+    /// Returns whether one of some words is in a field that it sets, other than to false, or in its value.
+    fn asks_for(&self, words: &[&str]) -> bool {
         let mut settings = self.leaves().filter(|(_, value)| *value != false);
-        settings.any(|(path, value)| PAUSES.iter().any(|word| format!("{path}={value}").to_lowercase().contains(word)))
+        settings.any(|(path, value)| words.iter().any(|word| format!("{path}={value}").to_lowercase().contains(word)))
     }
 
     /// Returns whether it enables a feature, which cannot be a request to leave the resource alone.

@@ -64,8 +64,7 @@ pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: 
         let ids = state.objects.iter().map(|object| &object.id);
         let declared = Vec::from_iter(ids.filter(|id| id.builtin_kind().is_empty() && action.declares(id)));
         for &id in &declared {
-            // An object is usually named after its resource.
-            let is_for_it = |write: &Write| write.id.namespace == id.namespace && write.id.name.contains(&id.name);
+            let is_for_it = |write: &Write| write.id.namespace == id.namespace && state.belongs_to(&write.id, &id.name);
             let has_dependents = run.checkpoints.iter().any(|state| !state.dependents(&[id].into()).is_empty());
             if run.has_written(id) || has_dependents || activity.writes.iter().any(is_for_it) {
                 handled.insert(id);

@@ -61,10 +61,15 @@ pub(crate) fn silently_stopped(course: Course<'_>, needs_response: bool) -> Vec<
 }
 
 /// Returns the names of the resources whose reconciliation keeps failing after a step, and gets no further in a later one.
+/// Its deletion is no progress.
 fn failing(course: Course<'_>) -> BTreeSet<&str> {
-    let mut failing = BTreeSet::new();
-    for activity in course.activities {
-        failing.retain(|name| !activity.writes.iter().any(|write| write.id.name.contains(name)));
+    let mut failing = BTreeSet::<&str>::new();
+    for (activity, state) in course.activities.iter().zip(course.checkpoints) {
+        let is_resource = |id: &Id| id.builtin_kind().is_empty() || activity.user_writes.iter().any(|it| it.id == *id);
+        failing.retain(|name| {
+            state.deleted.iter().any(|object| object.id.name == *name && is_resource(&object.id))
+                || !activity.writes.iter().any(|write| state.belongs_to(&write.id, name))
+        });
         failing.extend(activity.failing.iter().map(String::as_str));
     }
     failing

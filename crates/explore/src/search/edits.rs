@@ -298,8 +298,8 @@ impl History<'_> {
     /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner.
     fn try_deletion(&self, case: &Case) -> Result<(), Error> {
         let edited = Sequence::new(self.steps(case)?, 0);
-        let is_paused = case.candidate.edit.as_ref().is_some_and(Edit::pauses);
-        let Some(Sequence { actions, .. }) = edited.with_deletion().filter(|_| !is_paused) else { return Ok(()) };
+        let is_prevented = case.candidate.edit.as_ref().is_some_and(Edit::prevents_deletion);
+        let Some(Sequence { actions, .. }) = edited.with_deletion().filter(|_| !is_prevented) else { return Ok(()) };
         if self.is_late() {
             self.search.warn("not every edit was followed by a deletion; raise --time".to_owned());
             return Ok(());

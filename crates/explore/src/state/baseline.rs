@@ -80,6 +80,19 @@ impl Checkpoint {
         others.flat_map(|other| configuration(&other.fields)).any(|(_, value)| text(value).contains(&object.id.name))
     }
 
+    /// Returns whether an object is the resource with a name, or probably belongs to it. An object without an owner is
+    /// usually named after its resource: the one with the longest such name.
+    pub fn belongs_to(&self, object: &Id, name: &str) -> bool {
+        let resources = || self.objects.iter().map(|it| &it.id).filter(|id| id.builtin_kind().is_empty());
+        let owners = Vec::from_iter(resources().filter(|id| self.dependents(&[*id].into()).contains(object)));
+        if !owners.is_empty() {
+            return owners.iter().any(|owner| owner.name == name)
+                || resources().any(|id| id == object && id.name == name);
+        }
+        let names = resources().map(|id| id.name.as_str()).chain([name]);
+        names.filter(|it| object.name.contains(it)).max_by_key(|it| it.len()) == Some(name)
+    }
+
     /// Returns the objects that some resources own, directly or indirectly.
     pub fn dependents(&self, owners: &BTreeSet<&Id>) -> BTreeSet<&Id> {
         let mut owners = Vec::from_iter(owners.iter().copied());

@@ -211,6 +211,9 @@ impl fmt::Display for Symptom {
                         excerpt(actual, "")
                     )
                 }
+                (Some(actual), Some(expected)) if actual == expected => {
+                    write!(f, "{object} has another masked value in {field}")
+                }
                 (Some(actual), Some(expected)) => {
                     let [actual, expected] = [excerpt(actual, expected), excerpt(expected, actual)];
                     write!(f, "{object} has {field}: {actual} instead of {expected}")
