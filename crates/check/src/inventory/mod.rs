@@ -10,6 +10,7 @@ pub(crate) mod pairing;
 pub(crate) mod phase;
 mod release;
 mod removal;
+pub(crate) mod replica;
 mod request;
 mod retained;
 pub(crate) mod servers;

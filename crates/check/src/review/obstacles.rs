@@ -10,12 +10,14 @@ use super::{Change, Review, diff, is_accepted, loss, names, namespaces, ownershi
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::origin::scalar_text;
+use crate::inventory::replica::existing_claim;
 use crate::inventory::{Deployer, Entry, Hazard, Method, Retained, Tool, Update, has_argo_option, has_flux_option};
 use crate::proof::{Doubt, Judgement};
 use crate::unknown::has_placeholder;
 use crate::upgrade::is_default_class;
 use kinds::quantity::Quantity;
 use object::Value;
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
@@ -46,7 +48,9 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
         warnings.extend(before.and_then(|before| remaining_hook(review, before, entry)));
         warnings.extend(before.and_then(|before| unapplied_hook(before, entry)));
         warnings.extend(before.and_then(|before| retained_edit(before, entry)));
-        warnings.extend(before.and_then(|before| unproven_resize(review, before, entry)));
+        let existing = before.map(|before| Cow::Borrowed(&before.manifest.value));
+        let existing = existing.or_else(|| existing_claim(review.old, review.pairing, entry).map(Cow::Owned));
+        warnings.extend(existing.and_then(|existing| unproven_resize(review, &existing, entry)));
         warnings.extend(before.and_then(|before| lost_substitution(before, entry)));
         if before.is_none() {
             warnings.extend(moved_ciphertext(review, entry));
@@ -152,9 +156,9 @@ fn unchecked_quota(quotas: &[&Entry], before: Option<&Entry>, after: &Entry) -> 
 }
 
 /// Reports a claim that grows, if the files lack its class. The server has then only assumed that the class allows it.
-fn unproven_resize(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
+fn unproven_resize(review: &Review, before: &Value, after: &Entry) -> Option<String> {
     let claim = Some(&after.manifest.value).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
-    let sizes = [&before.manifest.value, claim].map(|it| it.at(&["spec", "resources", "requests", "storage"]));
+    let sizes = [before, claim].map(|it| it.at(&["spec", "resources", "requests", "storage"]));
     let [old, new] = sizes.map(|size| Quantity::parse(&scalar_text(size?)?).ok());
     let may_grow = old.zip(new).map_or(sizes[0] != sizes[1], |(old, new)| old < new);
     let class = claim.str_at(&["spec", "storageClassName"]);

@@ -13,6 +13,7 @@ use crate::input::{pod_spec_path, type_of};
 use crate::inventory::{Entry, Site};
 use crate::platform::Preview;
 use crate::repository::fields::{entries, given, is_true, list, text};
+use crate::unknown::has_placeholder;
 use object::{Value, json};
 use std::borrow::Cow;
 use std::cell::LazyCell;
@@ -59,6 +60,7 @@ struct Container {
     /// The names of its workload and of itself.
     name: [String; 2],
     mounts: Vec<Mount>,
+    image: String,
     /// The paths in its settings, such as the value of `PGDATA`.
     locations: Vec<Location>,
     /// The fields that select the node of its Pod.
@@ -161,6 +163,13 @@ impl Container {
         }
         if mount.replicas > 1 && heir.mount_at(&mount.path).is_some_and(|new| new.replicas == 0) {
             return Some("only the claim of the first replica is still mounted".to_owned());
+        }
+        // A path such as `/bitnami/postgresql` is a convention of the images that have its words in their names.
+        let is_lost =
+            |word: &&str| self.image.split(['/', ':', '@']).any(|part| part == *word) && !heir.image.contains(word);
+        let word = mount.path.iter().filter_map(|word| word.to_str()).find(is_lost);
+        if let Some(word) = word.filter(|_| !has_placeholder(&heir.image)) {
+            return Some(format!("its image is no longer one of {word}, and may not use {}", mount.path.display()));
         }
         // Even an added setting can move the data, because it replaces a default.
         let is_relevant = |it: &&Location| is_inside(&&it.path) || it.may_hold_data();
@@ -288,9 +297,10 @@ fn containers<'a>(
     mut volumes: Vec<Mount>,
     config_map: impl Fn(&str) -> Option<&'a Value>,
 ) -> Vec<Container> {
-    let in_pod = |name: &str, mounts, locations| Container {
-        name: [workload.name(), name].map(str::to_owned),
+    let in_pod = |container: &Value, mounts, locations| Container {
+        name: [workload.name(), text(container, &["name"])].map(str::to_owned),
         mounts,
+        image: text(container, &["image"]).to_owned(),
         locations,
         placement: ["nodeName", "nodeSelector", "affinity"].map(|key| pod.get(key).cloned()),
     };
@@ -311,11 +321,11 @@ fn containers<'a>(
             });
         }
         let locations = if mounts.iter().any(Mount::is_lasting) { settings.locations() } else { Vec::new() };
-        found.push(in_pod(text(container, &["name"]), mounts, locations));
+        found.push(in_pod(container, mounts, locations));
     }
     let is_mounted = |volume: &Mount| found.iter().flat_map(|it| &it.mounts).any(|it| it.storage == volume.storage);
     volumes.retain(|volume| matches!(volume.storage, Storage::Claim(..)) && !is_mounted(volume));
-    found.extend((!volumes.is_empty()).then(|| in_pod("", volumes, Vec::new())));
+    found.extend((!volumes.is_empty()).then(|| in_pod(&Value::Null, volumes, Vec::new())));
     found
 }
 

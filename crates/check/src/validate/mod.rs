@@ -1,6 +1,6 @@
 //! Validates the entries of an inventory, and locates the results in its files.
 
-mod adoption;
+mod additions;
 mod alternatives;
 mod interim;
 mod requests;
@@ -213,7 +213,7 @@ impl<'a> Check<'a> {
                     baseline::excuse_objects(&mut judged, &self.judge(old, responses, None), &review, &pairing);
             }
             if settings.reviews {
-                self.review_adoptions([old, new], &pairing, &mut judged, runner)?;
+                self.review_additions([old, new], &pairing, &mut judged, runner)?;
             }
             self.review_interim(&review, edits, version, &mut effects, &mut judged, runner)?;
             baseline::merge_findings(&mut findings, &previous.input.findings, settings);

@@ -127,6 +127,47 @@ fn the_name_of_a_stateful_set_has_to_fit_in_the_label_of_its_revision() {
 }
 
 #[test]
+fn the_claim_of_a_replica_exists_before_it_is_declared() {
+    let set = database().replace("spec: {accessModes", "spec: {storageClassName: fast, accessModes");
+    let claim = |name: &str, class: &str| claim_of_class(class).replace("name: data", &format!("name: {name}"));
+    let class = "---\n{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: fast}, provisioner: a}";
+    for (claim, warning) in [
+        (claim("d-db-0", "slow"), Some("has already created this claim")),
+        (claim("d-db-0", "fast").replace("1Gi", "2Gi"), Some("resizing fails unless")),
+        (claim("d-db-0", "fast").replace("1Gi", "2Gi") + class, Some("must support resize")),
+        (claim("d-db-0", "fast"), None),
+        (CLAIM.replace("name: data", "name: d-db-0"), None),
+        (claim("d-db-1", "slow"), None),
+    ] {
+        let report = edit(APPLICATION, &set, &format!("{set}---\n{claim}"));
+        assert_eq!(report.contains(r#""severity":"warning""#), warning.is_some(), "{claim}: {report}");
+        expect(&report, warning.unwrap_or("already created"), warning.is_some());
+    }
+}
+
+#[test]
+fn a_new_claim_must_not_clear_its_binding_in_the_next_rollout() {
+    for (field, is_rejected) in [("storageClassName: null", true), ("volumeName: ''", true), ("selector: null", false)]
+    {
+        let claim = CLAIM.replace("spec: {", &format!("spec: {{{field}, "));
+        let report = edit(APPLICATION, CONFIG_MAP, &claim);
+        let expected = Vec::from_iter(is_rejected.then_some("warning"));
+        assert_eq!(severities(&report, "each later rollout"), expected, "{field}: {report}");
+    }
+}
+
+#[test]
+fn another_image_may_not_use_the_path_of_the_previous_one() {
+    let mounted = "image: bitnami/postgresql:16, volumeMounts: [{name: d, mountPath: /bitnami/postgresql}]";
+    let old = database().replace("image: db", mounted);
+    for (image, is_left) in
+        [("postgres:16", true), ("bitnamilegacy/postgresql:16", false), ("mirror.example/bitnami/postgresql:17", false)]
+    {
+        expect(&edit(APPLICATION, &old, &old.replace("bitnami/postgresql:16", image)), LEFT, is_left);
+    }
+}
+
+#[test]
 fn the_jobs_of_a_cron_job_are_validated() {
     let pod = "{spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}";
     for (label, is_rejected) in [("1.0.0", false), ("1.0.0+abc", true)] {
