@@ -1,6 +1,6 @@
 //! The hooks of Helm and Argo CD.
 
-use super::{Deployer, Tool};
+use super::{Deployer, Entry, Tool, has_keep_policy};
 use crate::input::is_crd;
 use crate::unknown::known_prefix;
 use object::Value;
@@ -27,6 +27,33 @@ pub(super) struct Hook {
 /// Returns whether Helm leaves an object out of the manifest of its release, because it is a hook.
 pub(super) fn is_helm_hook(object: &Value) -> bool {
     object.annotation("helm.sh/hook").is_some_and(|hook| hook != "crd-install")
+}
+
+/// The result of an upgrade for an object that leaves the manifest of its Helm release by becoming a hook.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Conversion {
+    /// Helm prunes it, even if a hook before the upgrade has just created it again.
+    Deleted,
+    /// A hook after the upgrade creates it again.
+    Recreated,
+}
+
+impl Entry<'_> {
+    /// Returns what Helm does with its previous version `old`, if it becomes a hook and is pruned.
+    pub fn conversion(&self, old: &Value) -> Option<Conversion> {
+        let (deployer, new) = (self.deployer, &self.manifest.value);
+        let is_of_helm = deployer.is_release() || self.helm_output().is_some();
+        // Helm reads the policy from the live object, which a hook may have replaced.
+        let is_replaced = deployer.may_list(new, "helm.sh/hook", "pre-upgrade")
+            && deployer.hook(new).is_some_and(|hook| hook.is_deleted_before);
+        let is_pruned = is_of_helm
+            && is_helm_hook(new)
+            && !is_helm_hook(old)
+            && !self.manifest.is_chart_crd
+            && !has_keep_policy(if is_replaced { new } else { old });
+        let returns = deployer.may_list(new, "helm.sh/hook", "post-upgrade");
+        is_pruned.then_some(if returns { Conversion::Recreated } else { Conversion::Deleted })
+    }
 }
 
 impl Deployer {
@@ -61,14 +88,24 @@ impl Deployer {
         })
     }
 
-    /// Returns whether an update meets the object that the last run of a hook has left.
+    /// Returns whether an update meets the previous object, although one of the two versions is a hook.
     pub fn reuses_hook(&self, old: &Value, new: &Value) -> bool {
-        let Some(previous) = self.hook(old).filter(|hook| !hook.is_deleted_after && !new.name().is_empty()) else {
-            return false;
-        };
-        match self.hook(new) {
-            Some(hook) => hook.runs_in_updates && !hook.is_deleted_before,
-            None => self.tool == Tool::Argo && previous.runs_in_updates,
+        let is_applied = |hook: &Hook| hook.runs_in_updates && !hook.is_deleted_before;
+        match (self.hook(old), self.hook(new)) {
+            _ if new.name().is_empty() => false,
+            (Some(previous), _) if previous.is_deleted_after => false,
+            (Some(_), Some(hook)) => is_applied(&hook),
+            (Some(previous), None) if self.tool == Tool::Argo => previous.runs_in_updates,
+            (Some(_), None) => self.tool == Tool::Helm && self.leaves_hook(old),
+            // Helm prunes the previous object between the hooks before an upgrade and those after it.
+            (None, Some(hook)) => {
+                is_applied(&hook)
+                    && old.at(&["spec", "ttlSecondsAfterFinished"]).is_none()
+                    && (self.tool == Tool::Argo
+                        || has_keep_policy(old)
+                        || self.may_list(new, "helm.sh/hook", "pre-upgrade"))
+            }
+            (None, None) => false,
         }
     }
 

@@ -21,7 +21,7 @@ pub(crate) use deployer::{
     Deployer, Extent, Tool, has_argo_option, has_flux_option, has_usual_argo_namespace, may_have_flux_option,
 };
 pub(crate) use hazard::Hazard;
-pub(crate) use hook::Operation;
+pub(crate) use hook::{Conversion, Operation};
 pub(crate) use interim::{Interim, Removed};
 pub(crate) use opaque::{FileState, Opaque, Snapshot};
 pub(crate) use packaging::Packaging;

@@ -11,7 +11,7 @@ use crate::finding::{Diagnostic, Severity};
 use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::phase::Phase;
 use crate::inventory::servers::defined_type;
-use crate::inventory::{Deployer, Entry, Extent, Operation, Site, Tool, Update};
+use crate::inventory::{Conversion, Deployer, Entry, Extent, Operation, Site, Tool, Update};
 use crate::platform;
 use crate::proof::Doubt;
 use crate::repository::fields::list;
@@ -20,6 +20,7 @@ use object::Value;
 use std::collections::HashSet;
 
 const DESELECTED: &str = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
+const REMOVED: &str = "it is no longer in the files";
 const PRUNED_BY_REMOVED: &str = "a deployer that leaves the cluster keeps running on the new files, and can delete it";
 
 /// Lists the changes, given the current versions of the previous deployers.
@@ -99,6 +100,13 @@ impl<'a> Comparison<'a, '_> {
                 || review.settings.reviews && entry.added_hazard(Some(before)).is_some();
             let is_sent = (operation == Operation::Install || is_due && !entry.is_left_as_installed(before))
                 && entry.deployer.request(entry.manifest).update != Update::Skip;
+            let is_upgrade = review.settings.reviews && is_sent && operation == Operation::Upgrade;
+            let conversion =
+                entry.conversion(old).filter(|_| is_upgrade && review.keeps_deployer(before, entry.deployer));
+            if conversion == Some(Conversion::Deleted) {
+                self.record_conversion(before, entry);
+                continue;
+            }
             let handover;
             let recreation = match fate {
                 _ if review.updates.get(position) == Some(&UpdateResult::Recreated) => {
@@ -125,6 +133,7 @@ impl<'a> Comparison<'a, '_> {
                     );
                     Some(handover.as_str())
                 }
+                _ if conversion.is_some() => Some("it becomes a hook, so it is deleted and created again"),
                 _ if is_sent => entry.deployer.recreation(old, new, operation),
                 _ => None,
             };
@@ -175,6 +184,25 @@ impl<'a> Comparison<'a, '_> {
         }
     }
 
+    /// Lists an object that Helm deletes because it becomes a hook. The files still have it, so no reference shows that.
+    fn record_conversion(&mut self, before: &Entry<'a>, entry: &Entry<'a>) {
+        const CAUSE: &str =
+            "it becomes a hook and so leaves the manifest of its release, and Helm deletes it in the upgrade";
+        let (manifest, site) = (entry.manifest, &entry.deployer.site);
+        let loss = self.review.loss_of_deletion(before, CAUSE);
+        if loss.is_none() && !["Job", "Pod"].contains(&manifest.kind()) {
+            let severity =
+                if is_accepted(self.review.settings, manifest, site) { Severity::Note } else { Severity::Warning };
+            let finding = manifest.finding(Diagnostic::new(
+                severity,
+                "",
+                format!("{CAUSE}; keep it, and add a hook with another name"),
+            ));
+            self.effects.warn(&site.name, manifest.qualified_name(), finding);
+        }
+        self.record(entry, site, Action::Delete, Vec::new(), loss);
+    }
+
     /// Lists the objects that are deleted or orphaned.
     fn compare_removed_objects(&mut self) {
         let review = self.review;
@@ -205,9 +233,7 @@ impl<'a> Comparison<'a, '_> {
                 ),
                 _ if survives => continue,
                 Fate::Deleted(Trigger::RemovedDeployer) => (Action::Delete, PRUNED_BY_REMOVED.to_owned()),
-                Fate::Deleted(_) if deployer.tool == Tool::User => {
-                    (Action::Delete, "it is no longer in the files".to_owned())
-                }
+                Fate::Deleted(_) if deployer.tool == Tool::User => (Action::Delete, REMOVED.to_owned()),
                 Fate::Deleted(_)
                     if deployer.prunes() && self.successors.of(deployer).is_some_and(|it| !it.prunes()) =>
                 {
@@ -318,7 +344,7 @@ impl<'a> Comparison<'a, '_> {
         match loss.filter(|_| is_reported) {
             Some(Loss::Data(sentence)) => {
                 let mut message = match site {
-                    _ if deployer.tool == Tool::User && is_crd(&manifest.value) && action == Action::Delete => {
+                    _ if is_crd(&manifest.value) && sentence.starts_with(REMOVED) => {
                         "the CRD is no longer in the files; deleting it deletes its custom resources".to_owned()
                     }
                     Site { name, is_cluster: true, .. } => format!("data loss in the cluster {name}: {sentence}"),

@@ -247,6 +247,7 @@ fn forces_apply(Entry { manifest, deployer, .. }: &Entry) -> bool {
 fn remaining_hook(review: &Review, before: &Entry, after: &Entry) -> Option<String> {
     let remains = after.deployer.is_release()
         && review.pairing.is_synced(after.deployer)
+        && after.deployer.runs_as_hook(&after.manifest.value)
         && after.deployer.reuses_hook(&before.manifest.value, &after.manifest.value);
     remains.then(|| "the upgrade fails if this hook exists; its deletion policy lacks before-hook-creation".to_owned())
 }

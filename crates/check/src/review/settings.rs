@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Parts of the names of the settings that locate data, even if their value is outside any volume.
-const DATA_WORDS: [&str; 8] = ["data", "db", "dir", "folder", "home", "root", "stor", "volume"];
+const DATA_WORDS: [&str; 9] = ["data", "db", "dir", "folder", "home", "root", "sqlite", "stor", "volume"];
 /// The ends of the names of the settings whose value is a path, even if it has no slash.
 const PATH_ENDINGS: [&str; 5] = ["dir", "directory", "folder", "path", "pgdata"];
 /// The starts of the lines that a configuration file ignores.
@@ -123,7 +123,13 @@ impl Settings {
 impl Location {
     /// Returns whether its name suggests that the program keeps data there.
     pub fn may_hold_data(&self) -> bool {
-        let name = self.name.iter().rfind(|part| !part.is_empty()).map(|part| part.to_lowercase()).unwrap_or_default();
+        // The scheme of a file's URL says nothing about its purpose.
+        let name = self
+            .name
+            .iter()
+            .rfind(|part| !["", "file"].contains(&part.as_str()))
+            .map(|part| part.to_lowercase())
+            .unwrap_or_default();
         DATA_WORDS.iter().any(|word| name.contains(word))
     }
 }

@@ -142,3 +142,50 @@ fn an_upgrade_does_not_apply_the_edit_of_an_installation_hook() {
         expect(&report, "does not run this hook", is_reported);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn helm_prunes_an_object_that_becomes_a_hook() {
+    for (object, annotations, action, warning) in [
+        (CONFIG_MAP, "helm.sh/hook: 'pre-install,pre-upgrade'", "delete", Some("a hook with another name")),
+        (CONFIG_MAP, "helm.sh/hook: pre-install", "delete", Some("a hook with another name")),
+        (CONFIG_MAP, "helm.sh/hook: post-upgrade", "recreate", None),
+        (CONFIG_MAP, "helm.sh/hook: pre-upgrade, helm.sh/resource-policy: keep", "recreate", None),
+        (WIDGETS, "helm.sh/hook: pre-install", "delete", Some("data loss")),
+        (WIDGETS, "helm.sh/hook: post-upgrade", "recreate", Some("data loss")),
+        (JOB, "helm.sh/hook: pre-upgrade", "delete", None),
+    ] {
+        for deployer in [RELEASE, ""] {
+            let files = [CHART, ("release.yaml", deployer), (TEMPLATE, object)];
+            let report = review(&files, &[(TEMPLATE, &annotated(object, annotations))]);
+            expect(&report, &format!(r#""action":"{action}""#), true);
+            expect(&report, warning.unwrap_or(r#""severity":"warning""#), warning.is_some());
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_object_that_becomes_a_hook_or_stops_being_one_meets_its_predecessor() {
+    let next = JOB.replace("web:1", "web:2");
+    let hook = |job: &str, event: &str, policy: &str| {
+        annotated(job, &format!("helm.sh/hook: {event}, helm.sh/hook-delete-policy: {policy}"))
+    };
+    for (old, new, is_rejected) in [
+        (JOB, &*hook(&next, "pre-upgrade", "hook-succeeded"), true),
+        (JOB, &hook(&next, "pre-upgrade", "before-hook-creation"), false),
+        (JOB, &hook(&next, "post-upgrade", "hook-succeeded"), false),
+        (&hook(JOB, "pre-upgrade", "before-hook-creation"), &next, true),
+        (&hook(JOB, "pre-upgrade", "hook-succeeded"), &next, false),
+    ] {
+        let report = review(&[CHART, ("release.yaml", RELEASE), (TEMPLATE, old)], &[(TEMPLATE, new)]);
+        expect(&report, "immutable", is_rejected);
+    }
+    let of_argo =
+        annotated(&next, "argocd.argoproj.io/hook: PreSync, argocd.argoproj.io/hook-delete-policy: HookSucceeded");
+    expect(
+        &review(&[("shop.yaml", APPLICATION), ("apps/a.yaml", JOB)], &[("apps/a.yaml", &of_argo)]),
+        "immutable",
+        true,
+    );
+}

@@ -348,7 +348,9 @@ fn a_forbidden_update_names_only_immutable_fields() {
 #[test]
 #[ignore = "needs kubectl"]
 fn an_unknown_value_does_not_hide_the_rest_of_an_update() {
-    let claim = CLAIM.replace("[ReadWriteOnce]", "['${V}']").replace("1Gi", "5Gi");
+    let claim = CLAIM.replace("[ReadWriteOnce]", "['${V}']").replace("1Gi", "5Gi")
+        + "---\n{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: a, allowVolumeExpansion: true,
+ metadata: {name: a, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}}";
     let service = "{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {externalIPs: ['${V}'], clusterIP: 10.0.0.51, ports: [{port: 80}]}}";
     let secret =
         "{apiVersion: v1, kind: Secret, metadata: {name: a, labels: {a: old}}, type: kubernetes.io/dockerconfigjson,

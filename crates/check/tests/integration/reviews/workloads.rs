@@ -387,6 +387,8 @@ fn the_settings_of_a_container_select_its_data() {
             true,
         ),
         ("", "env: [{name: PGDATA, value: /pg/18}]", true),
+        ("", "env: [{name: DATABASE_URL, value: 'sqlite:////tmp/a.db'}]", true),
+        ("", "env: [{name: DATABASE_URL, value: 'file:/tmp/a.db'}]", true),
         ("", "env: [{name: HEALTH, value: /ready}, {name: DB_URL, value: 'pg://db/shop'}]", false),
         (
             "env: [{name: V, value: '15'}], args: [/data/$(V)]",
