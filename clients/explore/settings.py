@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
+It is correct unless its arguments name some of the planted bugs. `cleans-up-job`, `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
 `injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
@@ -19,6 +19,7 @@ from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  
 CLUSTER_ROLES = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+JOBS = "/apis/batch/v1/namespaces/default/jobs"
 PODS = "/api/v1/namespaces/default/pods"
 LOST_LEASE = "failed to renew lease default/operator: context deadline exceeded"
 PROCESS_ID = os.urandom(8).hex()
@@ -136,6 +137,17 @@ def reconcile(database: Json) -> None:
         elif ("nodeSelector" in deployment["spec"]["template"]["spec"]) != is_on:
             send("PUT", f"{DEPLOYMENTS}/{name}", deployment | {"spec": spec})
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": not (is_on and "complains" in BUGS)}}, tolerated=409)
+    if "injects-once" in BUGS and (shop := find(f"{DEPLOYMENTS}/shop")) and len(containers := shop["spec"]["template"]["spec"]["containers"]) == 1:
+        containers.append({"name": "agent", "image": "agent", "args": [data["replicas"]]})
+        send("PUT", f"{DEPLOYMENTS}/shop", shop, tolerated=409)
+    if "cleans-up-job" in BUGS:
+        ready = bool(database.get("status") or find(f"{JOBS}/{name}").get("status", {}).get("succeeded"))
+        if ready:
+            send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": True}})
+            send("DELETE", f"{JOBS}/{name}?propagationPolicy=Background", tolerated=404)
+        else:
+            template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "init", "image": "db"}]}}
+            send("POST", JOBS, {"metadata": {"name": name}, "spec": {"template": template}}, tolerated=409)
     if "stale-checksum" in BUGS:
         marks = {"labels": {"app": name}, "annotations": {"checksum": data["id"][::-1]}}
         pod = {"containers": [{"name": "db", "image": "db", "envFrom": [{"configMapRef": {"name": name}}]}]}

@@ -734,6 +734,18 @@ def test_an_edit_may_protect_its_resource_from_deletion(work: Path) -> None:
     assert json.loads(explore(work, 0, *arguments, "small.yaml", "-ojson").stdout)["fields"]["Database:spec.protected"] == "applied"
 
 
+def test_what_the_operator_adds_to_a_workload_of_the_user_is_no_default(work: Path) -> None:
+    template = "{metadata: {labels: {a: b}}, spec: {containers: [{name: shop, image: shop}]}}"
+    spec = f"{{selector: {{matchLabels: {{a: b}}}}, template: {template}}}"
+    (work / "shop").write_text(f"{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: shop}}, spec: {spec}}}")
+    result = undisturbed(work, 1, "injects-once", f"{work}/shop", "small.yaml", "large.yaml", oracles=["history"])
+    expect(result.stdout, "Deployment default/shop has spec.template.spec.containers.agent.args")
+
+
+def test_a_deleted_job_is_not_a_stalled_one(work: Path) -> None:
+    explore(work, 0, with_field(work, "debug: {type: boolean}"), "--operator=./settings.py cleans-up-job", "--edits=2", "small.yaml")
+
+
 def test_a_crash_after_a_large_write_ends(work: Path) -> None:
     inject(work, 0, "large", {"type": "crash", "write": {"verb": "create", "resource": "configmaps", "nth": 1}})
 

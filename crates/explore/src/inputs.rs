@@ -161,8 +161,14 @@ pub(crate) struct Differences {
 /// Sorts the differences between the state after some steps and that of a new cluster.
 ///
 /// A default that a webhook or the operator has stored in the user's `spec` may differ, but it excuses nothing else. If
-/// other fields are wrong, it follows them as their likely cause.
-pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<Symptom>) -> Differences {
+/// other fields are wrong, it follows them as their likely cause. What the operator has `written` to a built-in object of
+/// the user, such as a sidecar, is its work and no default.
+pub(crate) fn classify(
+    actions: &[Action],
+    state: &Checkpoint,
+    written: &BTreeSet<Id>,
+    differences: Vec<Symptom>,
+) -> Differences {
     let fresh = fresh(actions);
     let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
     let mut classified = Differences::default();
@@ -193,7 +199,8 @@ pub(crate) fn classify(actions: &[Action], state: &Checkpoint, differences: Vec<
         let keeps_immutable =
             difference.object().is_some_and(|object| immutable.iter().any(|cause| explains(cause, object)));
         let is_in_spec = matches!(&difference, Symptom::Field { field, .. } if is_within(field, "spec"));
-        let manifest = difference.object().filter(|_| is_in_spec).and_then(manifest);
+        let may_have_defaults = |id: &&Id| id.builtin_kind().is_empty() || !written.contains(id);
+        let manifest = difference.object().filter(|_| is_in_spec).filter(may_have_defaults).and_then(manifest);
         if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
             defaults.push(difference);
         } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference, Some(state)))
@@ -401,7 +408,7 @@ mod tests {
     }
 
     fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differences {
-        super::classify(actions, &Checkpoint::default(), differences)
+        super::classify(actions, &Checkpoint::default(), &BTreeSet::new(), differences)
     }
 
     #[test]
@@ -450,7 +457,7 @@ mod tests {
                 difference(&state.objects[0].id, "spec.resources.requests.storage", size, "2Gi"),
                 difference(resource, "status.phase", status, "Ready"),
             ];
-            let found = super::classify(&steps("a1 a2"), &state, differences).wrong;
+            let found = super::classify(&steps("a1 a2"), &state, &BTreeSet::new(), differences).wrong;
             assert_eq!(found.len(), wrong, "{name} {class} {phase} {size} {status}");
         }
     }
@@ -484,7 +491,7 @@ mod tests {
                 difference(&state.objects[0].id, "spec.resources.requests.storage", "1Gi", Some("2Gi")),
                 difference(resource, &format!("status.conditions.{condition}"), actual, expected),
             ];
-            let found = super::classify(&steps("a1 a2"), &state, differences.clone()).wrong;
+            let found = super::classify(&steps("a1 a2"), &state, &BTreeSet::new(), differences.clone()).wrong;
             assert_eq!(found.len(), wrong, "{condition} {has_event}");
             let states = [state.clone(), state];
             assert_eq!(may_be_omitted(&differences[0], &differences, &states), is_doubtful, "{condition}");
@@ -514,7 +521,11 @@ mod tests {
                 Symptom::Field { object, field, actual: Some(actual.to_string()), expected: Some("3".to_owned()) }
             });
             let state = Checkpoint { objects: vec![workload.into(), scaler.into()], ..Checkpoint::default() };
-            assert_eq!(super::classify(&steps("a1 a2"), &state, differences.into()).wrong.len(), wrong, "{target}");
+            assert_eq!(
+                super::classify(&steps("a1 a2"), &state, &BTreeSet::new(), differences.into()).wrong.len(),
+                wrong,
+                "{target}"
+            );
         }
     }
 
@@ -542,7 +553,11 @@ mod tests {
                 objects: [resource("a"), resource("b"), child].map(Into::into).into(),
                 ..Checkpoint::default()
             };
-            assert_eq!(super::classify(&steps("a1 a2"), &state, differences).wrong.len(), wrong, "{kind} of {owner}");
+            assert_eq!(
+                super::classify(&steps("a1 a2"), &state, &BTreeSet::new(), differences).wrong.len(),
+                wrong,
+                "{kind} of {owner}"
+            );
         }
     }
 

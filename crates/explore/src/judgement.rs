@@ -147,7 +147,12 @@ fn may_follow_repair(difference: &Symptom, state: &Checkpoint) -> bool {
         // The operator may restart the Pods that need the new child.
         Symptom::Field { field, expected: None, .. } => field.contains(".metadata.annotations."),
         Symptom::Field { actual: Some(actual), expected: Some(expected), .. } => {
-            PLACEMENTS.iter().any(|start| actual.contains(start) && expected.contains(start))
+            let is_placement = |text: &str| PLACEMENTS.iter().any(|start| text.contains(start));
+            let [own, usual] = [actual, expected]
+                .map(|text| BTreeSet::from_iter(text.split(|c: char| !c.is_alphanumeric() && !".-".contains(c))));
+            is_placement(actual)
+                && is_placement(expected)
+                && own.symmetric_difference(&usual).all(|word| is_placement(word))
         }
         Symptom::Regenerated { .. } => true,
         Symptom::Count { expected, .. } => *expected == 0,
@@ -299,6 +304,7 @@ mod tests {
             ("Secret:data.k=#1 ConfigMap:data.k=#1", "Secret:data.k=#1 ConfigMap:data.k=#2", Weight::Harm),
             ("Db:status.repairs=0", "Db:status.repairs=1", Weight::Hint),
             ("Db:spec.peer=node-1", "Db:spec.peer=node-2", Weight::Hint),
+            ("Db:spec.peer=node-timeout;old", "Db:spec.peer=node-timeout;new", Weight::Harm),
             ("Db:spec.peer=a", "Db:spec.peer=", Weight::Harm),
             ("ConfigMap:data.id=#1", "ConfigMap:data.id=#2", Weight::Expected),
             ("", "Job:spec.v=1", Weight::Expected),

@@ -66,6 +66,11 @@ impl Recording {
         (!writes.iter().any(|write| object.stands_for(&write.id))).then_some(object)
     }
 
+    /// Returns the objects that the operator has changed.
+    pub fn written(&self) -> BTreeSet<Id> {
+        self.activities.iter().flat_map(|activity| &activity.writes).map(|write| write.id.clone()).collect()
+    }
+
     /// Returns whether the operator has changed an object.
     pub fn has_written(&self, id: &Id) -> bool {
         self.activities.iter().flat_map(|activity| &activity.writes).any(|write| write.id == *id)

@@ -14,6 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 use std::sync::Arc;
 
+/// The part of a deleted Job that is still compared.
+const PAST_JOB: &str = ".spec.template.spec";
+
 pub(crate) struct Reference {
     pub sequence: Sequence,
     /// At least one complete run.
@@ -236,11 +239,16 @@ pub(crate) fn with_past_jobs(run: &Recording, step: usize, is_wanted: impl Fn(&O
     for job in deleted.filter(|object| object.id.builtin_kind() == "Job" && is_wanted(object)) {
         if state.objects.iter().all(|other| other.stable_id() != job.stable_id()) {
             let mut job = Object::clone(job);
-            job.fields.retain(|path, _| is_within(path, ".spec.template.spec"));
+            job.fields.retain(|path, _| is_within(path, PAST_JOB));
             state.objects.push(job.into());
         }
     }
     state
+}
+
+/// Returns whether [`with_past_jobs`] has added an object.
+pub(crate) fn is_past_job(object: &Object) -> bool {
+    object.id.builtin_kind() == "Job" && object.fields.keys().all(|path| is_within(path, PAST_JOB))
 }
 
 /// Returns the deletions that have not finished at the end of a run.

@@ -9,7 +9,7 @@ use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic};
 use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
-use crate::state::{Baseline, Checkpoint, Object, Symptom};
+use crate::state::{Baseline, Checkpoint, Id, Object, Symptom};
 use crate::workloads::has_unready_pods;
 use crate::{Error, Finding, Limit, Oracle, Scope};
 use confidential::Redactor;
@@ -41,6 +41,8 @@ pub(super) struct History<'a> {
 struct Fresh {
     states: Vec<Checkpoint>,
     secrets: Redactor,
+    /// The objects that the operator has changed.
+    written: BTreeSet<Id>,
     /// Set if the manifests do not work in a new cluster either.
     failure: Option<Failure>,
 }
@@ -101,7 +103,8 @@ impl<'a> History<'a> {
             let actions = &given.sequence.actions[..step];
             if !inputs::has_history(actions) {
                 let states = runs.iter().map(|run| reference::with_past_jobs(run, step, |_| true)).collect();
-                let known = Fresh { states, secrets: reference::secrets(&runs), failure: None };
+                let known =
+                    Fresh { states, secrets: reference::secrets(&runs), written: runs[0].written(), failure: None };
                 fresh.insert(inputs::key(actions), Arc::new(Mutex::new(known)));
             }
         }
@@ -226,6 +229,7 @@ impl<'a> History<'a> {
             if sample.symptoms.is_empty() && self.works(&sample) {
                 fresh.states.push(reference::with_past_jobs(&sample, steps.len(), |_| true));
                 fresh.secrets.include(&sample.secrets);
+                fresh.written.extend(sample.written());
                 if let Some(baseline) = fresh.baseline() {
                     self.search.note_races(&baseline, &format!(" after `{}`", Sequence::describe(&steps)));
                 }
@@ -238,7 +242,9 @@ impl<'a> History<'a> {
 
     /// Returns the state of a new cluster with the last manifests of some steps, if one has already run and has worked.
     pub fn fresh_state(&self, actions: &[Action]) -> Result<Option<Checkpoint>, Error> {
-        Ok(self.sample(actions, 0)?.states.into_iter().next())
+        let mut state = self.sample(actions, 0)?.states.into_iter().next();
+        state.iter_mut().for_each(|state| state.objects.retain(|object| !reference::is_past_job(object)));
+        Ok(state)
     }
 
     /// Returns a run's differences right after each removal. Without a new cluster, any object may be an extra one.
@@ -261,7 +267,7 @@ impl<'a> History<'a> {
             |loss: &Symptom| losses.as_ref().zip(loss.object()).is_some_and(|(it, id)| it.may_be_leftover(id));
         let (leftovers, lost): (Vec<_>, Vec<_>) = lost.into_iter().partition(is_leftover);
         let state = &run.checkpoints[actions.len()];
-        let lost = inputs::classify(actions, state, lost);
+        let lost = inputs::classify(actions, state, &run.written(), lost);
         if !lost.wrong.is_empty() {
             return Ok(Comparison::Compared { wrong: lost.wrong, tolerated: lost.tolerated });
         }
@@ -290,7 +296,8 @@ impl<'a> History<'a> {
                 && !difference.object().is_some_and(|object| inputs::is_leaked(object, actions, &run.checkpoints));
             (is_halted && !has_new_problem) || is_retained || (awaits_pods && difference.surplus().is_some())
         });
-        let Differences { wrong, mut tolerated } = inputs::classify(actions, state, differences);
+        let written = &run.written() | &fresh.written;
+        let Differences { wrong, mut tolerated } = inputs::classify(actions, state, &written, differences);
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
         // A correct rollout stops at the first Pod of manifests whose Pods do not start in a new cluster either.
         let is_stalled = awaits_pods && has_unready_pods(state);
