@@ -109,9 +109,11 @@ fn is_built_in(catalogue: &Catalogue, group: &str) -> bool {
     !group.contains('.') || catalogue.group(group).is_some_and(|group| !group.custom)
 }
 
-/// Returns whether a group is a typo of a built-in one, or has only its first word before `.k8s.io`.
+/// Returns whether a group is a typo of a built-in one, lacks its `.io`, or has only its first word before `.k8s.io`.
 fn is_misspelt_group(known: &str, written: &str) -> bool {
-    is_typo(known, written) || written.strip_suffix(".k8s.io") == known.split('.').next()
+    is_typo(known, written)
+        || known.strip_suffix(".io") == Some(written)
+        || written.strip_suffix(".k8s.io") == known.split('.').next()
 }
 
 /// Allows one edit only: TCPRoute and TLSRoute, or `k8s.io` and `x-k8s.io`, are two apart.

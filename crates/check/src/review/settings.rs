@@ -154,6 +154,8 @@ fn names_path(setting: &str) -> bool {
 
 /// Returns the path that a word stands for. Two slashes start the host of a URL, and three start its path.
 fn path_in(word: &str) -> Option<&str> {
+    // A short flag can have its value attached, as in `-D/data`.
+    let word = word.get(2..).filter(|value| word.starts_with('-') && value.starts_with('/')).unwrap_or(word);
     match word.strip_prefix("//") {
         Some(rest) => rest.starts_with('/').then_some(rest),
         None => (word.contains('/') || [".db", ".rdb", ".sqlite", ".sqlite3"].iter().any(|it| word.ends_with(it)))

@@ -238,6 +238,7 @@ fn a_built_in_kind_in_a_shortened_group_is_an_error() {
         check(&[&format!("{{apiVersion: {version}, kind: {kind}, metadata: {{name: a}}}}")])
     };
     expect(object("rbac.k8s.io/v1", "Role"), &["use rbac.authorization.k8s.io/v1"]);
+    expect(object("networking.k8s/v1", "Ingress"), &["use networking.k8s.io/v1"]);
     expect(object("batch.k8s.io/v1", "CronJob"), &["use batch/v1"]);
     expect(object("autoscaling.k8s.io/v1", "VerticalPodAutoscaler"), &["not checked"]);
 }

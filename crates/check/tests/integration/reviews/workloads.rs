@@ -378,6 +378,7 @@ fn the_settings_of_a_container_select_its_data() {
         ("env: [{name: PGDATA, value: /data/pg}]", "", true),
         ("", "env: [{name: PGDATA, value: /data/pg}]", true),
         ("args: [--path=/data]", "args: [--path=/database]", true),
+        ("args: [-D/data]", "args: [-D/srv]", true),
         ("args: ['sqlite:///data/a.db']", "args: ['sqlite:///data/b.db']", true),
         ("args: [--path=/data]", "args: [--verbose, --path, /data/]", false),
         ("args: [--path=/data]", "args: [--path=/data, --log=/data/log]", true),
