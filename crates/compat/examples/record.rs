@@ -24,7 +24,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     for certificate in CertificateDer::pem_file_iter(ca_file)? {
         roots.add(certificate?)?;
     }
-    let tls = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let tls = rustls::ClientConfig::builder_with_provider(tls_trust::ring_provider().into())
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     let mut client = Client::new(Target { address: (Ipv4Addr::LOCALHOST, port.parse()?).into(), tls: Arc::new(tls) });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let hooks = runtime.block_on(Hooks::start())?;

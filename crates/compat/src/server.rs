@@ -178,7 +178,7 @@ fn client_config(authority: &Path) -> Result<Arc<rustls::ClientConfig>, String> 
     for certificate in CertificateDer::pem_file_iter(authority).map_err(unreadable)? {
         roots.add(certificate.map_err(unreadable)?).map_err(|e| e.to_string())?;
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_trust::ring_provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|e| e.to_string())?

@@ -198,7 +198,7 @@ pub(crate) fn declining<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTree
         let statements = status(&object.fields).map(|(path, value)| {
             let [reason, message] = [&object.reasons, &object.messages].map(|texts| texts.get(path));
             // The name of a condition such as `DowngradeRejected` is a statement only while that is true.
-            let name = Some(path).filter(|_| *value == true || value == "True");
+            let name = (*value == true || value == "True").then_some(path);
             let details = [name, reason, message].into_iter().flatten();
             details.fold(text(value).to_owned(), |statement, detail| format!("{statement} {detail}"))
         });

@@ -9,7 +9,7 @@ use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Symptom, is_within, text};
 use crate::{Error, inputs};
 use confidential::Redactor;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RecursiveRwLock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ const PAST_JOB: &str = ".spec.template.spec";
 pub(crate) struct Reference {
     pub sequence: Sequence,
     /// At least one complete run.
-    pub runs: RwLock<Vec<Recording>>,
+    pub runs: RecursiveRwLock<Vec<Recording>>,
     /// For each step, a run of its `alternative`, once one was needed.
     alternatives: Vec<Mutex<Option<Recording>>>,
 }
@@ -28,7 +28,7 @@ pub(crate) struct Reference {
 impl Reference {
     pub fn new(sequence: Sequence, runs: Vec<Recording>) -> Reference {
         let alternatives = sequence.actions.iter().map(|_| Mutex::default()).collect();
-        Reference { sequence, runs: RwLock::new(runs), alternatives }
+        Reference { sequence, runs: RecursiveRwLock::new(runs), alternatives }
     }
 
     /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them, but not
@@ -47,7 +47,7 @@ impl Reference {
     /// Returns the number of steps before the first command that changes an object. Up to there, the manifests
     /// describe all that the user has done.
     pub fn declarative_steps(&self) -> usize {
-        let runs = self.runs.read_recursive();
+        let runs = self.runs.read();
         let steps = self.sequence.actions.iter().zip(&runs[0].activities[1..]);
         steps.take_while(|(action, it)| !matches!(action.step, Step::Run(_)) || it.user_writes.is_empty()).count()
     }
@@ -130,7 +130,7 @@ impl Reference {
     /// Returns whether a symptom is about a field on which the runs no longer agree, since one was added.
     pub fn has_agreed_by_chance(&self, symptom: &Symptom) -> bool {
         let Symptom::Field { object, field, .. } = symptom else { return false };
-        guide(&self.runs.read_recursive(), None).baseline.masked().contains(&(object.clone(), Some(field.clone())))
+        guide(&self.runs.read(), None).baseline.masked().contains(&(object.clone(), Some(field.clone())))
     }
 
     /// Returns the steps as a correct operator may see them if the one after `step` comes early. It never sees a version

@@ -3,18 +3,24 @@
 use p521::ecdsa::signature::hazmat::PrehashVerifier;
 use ring::digest::{self, SHA256, SHA384, SHA512};
 use rustls::SignatureScheme;
-use rustls::crypto::ring::default_provider;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm, alg_id};
 use std::sync::{Arc, LazyLock};
 
+/// Returns ring's cryptography provider as it is.
+#[doc(hidden)]
+#[expect(deprecated, reason = "it lacks post-quantum algorithms, but aws-lc would be a second cryptography library")]
+pub fn ring_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// Returns ring's cryptography provider, extended to verify P-521 signatures.
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(CryptoProvider { signature_verification_algorithms: *SUPPORTED, ..default_provider() })
+    Arc::new(CryptoProvider { signature_verification_algorithms: *SUPPORTED, ..ring_provider() })
 }
 
 pub(crate) static SUPPORTED: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
-    let base = default_provider().signature_verification_algorithms;
+    let base = ring_provider().signature_verification_algorithms;
     // Offered last, so that a TLS 1.2 server prefers a digest that matches its curve.
     let handshake = [(SignatureScheme::ECDSA_NISTP521_SHA512, &EXTRA[..2])];
     WebPkiSupportedAlgorithms {

@@ -19,6 +19,8 @@ mod algorithms;
 mod roots;
 
 pub use algorithms::provider;
+#[doc(hidden)]
+pub use algorithms::ring_provider;
 
 use roots::Roots;
 use rustls::client::WantsClientCert;

@@ -91,7 +91,7 @@ impl Cluster {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(identity.cert.der().clone())?;
         // Go clients prefer AES-128.
-        let mut provider = rustls::crypto::ring::default_provider();
+        let mut provider = tls_trust::ring_provider();
         provider.cipher_suites = vec![rustls::crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256];
         let tls = rustls::ClientConfig::builder_with_provider(provider.into()).with_safe_default_protocol_versions()?;
         let target = Target { address, tls: Arc::new(tls.with_root_certificates(roots).with_no_client_auth()) };

@@ -17,7 +17,10 @@ const MAX_BYTES: usize = 16 << 20;
 /// Responds to `/N` with N bytes, and to any other path with none. The certificate is in the working directory.
 pub async fn serve(address: SocketAddr) -> Result<()> {
     let (certificate, key) = (CertificateDer::from_pem_file("tls.crt")?, PrivateKeyDer::from_pem_file("tls.key")?);
-    let mut tls = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key)?;
+    let mut tls = rustls::ServerConfig::builder_with_provider(tls_trust::ring_provider().into())
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key)?;
     tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(tls));
     let content: &'static [u8] = vec![b'x'; MAX_BYTES].leak();

@@ -14,7 +14,8 @@ use std::sync::Arc;
 /// Starts the webhook and returns its `clientConfig` as YAML.
 pub async fn start(cluster: &Cluster) -> Result<String> {
     let (certificate, key) = (&cluster.identity.cert, cluster.identity.signing_key.serialize_der());
-    let tls = rustls::ServerConfig::builder()
+    let tls = rustls::ServerConfig::builder_with_provider(tls_trust::ring_provider().into())
+        .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(vec![certificate.der().clone()], PrivatePkcs8KeyDer::from(key).into())?;
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(tls));

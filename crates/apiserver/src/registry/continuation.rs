@@ -49,7 +49,7 @@ impl Continuation {
 /// Decodes base64. The error is the offset of the first invalid byte, as Go counts it.
 fn decode(token: &str) -> Result<Vec<u8>, usize> {
     URL_SAFE_NO_PAD.decode(token).map_err(|e| match e {
-        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
+        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol { offset: at, .. } => at,
         _ => token.len() - token.len() % 4,
     })
 }

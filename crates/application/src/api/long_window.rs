@@ -93,7 +93,7 @@ impl LongWindow<'_> {
             return 0;
         }
         let (a, b) = (&self.input[earlier..], &self.input[position..self.end]);
-        let whole = a.chunks_exact(32).zip(b.chunks_exact(32)).take_while(|(a, b)| a == b).count() * 32;
+        let whole = a.as_chunks::<32>().0.iter().zip(b.as_chunks::<32>().0).take_while(|(a, b)| a == b).count() * 32;
         whole + a[whole..].iter().zip(&b[whole..]).take_while(|(a, b)| a == b).count()
     }
 }

@@ -74,7 +74,8 @@ impl Proxy {
         let is_loopback = |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
         let Some(url) = read(name).filter(|_| !is_loopback(host(&destination))) else { return Ok(None) };
         let exempt = read("NO_PROXY").unwrap_or_default();
-        let intercept = |exempt: &str| Matcher::builder().all(url.as_str()).no(exempt).build().intercept(&destination);
+        let intercept =
+            |exempt: &str| Matcher::builder().all(url.as_str()).no(exempt).build_strict().ok()?.intercept(&destination);
         // The URL is not quoted because it can contain a password.
         if intercept("").is_none_or(|it| it.uri().scheme_str().is_some_and(|scheme| scheme.starts_with("socks4"))) {
             return Err(Error::Invalid("proxy", format!("{name} must be an http, https or socks5 URL")));

@@ -395,7 +395,7 @@ fn operation(action: Action, request: &Request, target: &Target, revision: &Reco
         Action::Rollback(number) => format!("rolled back to revision {number} with {chart}"),
         Action::Keep | Action::Upgrade => format!("upgraded with {chart}"),
     };
-    describe(target, &change, action.verb(), Some(revision).filter(|_| !request.options.skip_hooks))
+    describe(target, &change, action.verb(), (!request.options.skip_hooks).then_some(revision))
 }
 
 /// Describes a change of a release, with the Jobs and Pods that the hooks of a revision run for Helm's `verb`.

@@ -69,7 +69,7 @@ impl Deployed {
     /// Returns the record of this version if it leaves the release as it is, provided that an earlier version with the same
     /// source and values has deployed the `latest` revision. A chart that has left its repository cannot be compared itself.
     pub fn unchanged(&self, all: &[Self], latest: &Record) -> Option<Self> {
-        let fingerprint = Some(latest.fingerprint()).filter(|_| latest.status() == "deployed")?;
+        let fingerprint = (latest.status() == "deployed").then(|| latest.fingerprint())?;
         let earlier = all.iter().rfind(|it| {
             (&it.target, &it.source, &it.values_digest) == (&self.target, &self.source, &self.values_digest)
                 && it.fingerprint == fingerprint

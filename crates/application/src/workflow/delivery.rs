@@ -53,7 +53,7 @@ impl Executor<'_> {
                     self.bring(&component, &placement, request, session.writer, session.dispatcher).await;
                 let result = live.to_value();
                 let outcome = self.note((service, live))?;
-                return Ok((result, Some(outcome).filter(|_| field(arguments, "waitHealthy") != &Value::Bool(false))));
+                return Ok((result, (field(arguments, "waitHealthy") != &Value::Bool(false)).then_some(outcome)));
             }
             Delivery::Deploy | Delivery::DeployEnvironment => {
                 let properties = if function == Delivery::Deploy {

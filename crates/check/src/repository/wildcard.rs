@@ -71,7 +71,8 @@ pub(crate) fn matches_with_separator(pattern: &str, text: &str, separator: Optio
 impl Wildcard {
     pub fn parse(pattern: &str) -> Option<Self> {
         let (mut rest, mut tokens) = (pattern.chars().peekable(), Vec::new());
-        let literal = |character| Token::Class { ranges: vec![character..=character], is_negated: false };
+        let literal =
+            |character| Token::Class { ranges: vec![RangeInclusive::new(character, character)], is_negated: false };
         while let Some(character) = rest.next() {
             tokens.push(match character {
                 '*' => Token::Star,

@@ -157,7 +157,7 @@ fn unchecked_quota(quotas: &[&Entry], before: Option<&Entry>, after: &Entry) -> 
 
 /// Reports a claim that grows, if the files lack its class. The server has then only assumed that the class allows it.
 fn unproven_resize(review: &Review, before: &Value, after: &Entry) -> Option<String> {
-    let claim = Some(&after.manifest.value).filter(|_| after.manifest.kind() == "PersistentVolumeClaim")?;
+    let claim = (after.manifest.kind() == "PersistentVolumeClaim").then_some(&after.manifest.value)?;
     let sizes = [before, claim].map(|it| it.at(&["spec", "resources", "requests", "storage"]));
     let [old, new] = sizes.map(|size| Quantity::parse(&scalar_text(size?)?).ok());
     let may_grow = old.zip(new).map_or(sizes[0] != sizes[1], |(old, new)| old < new);

@@ -304,7 +304,7 @@ fn of_namesakes<'a>(review: &Review<'a>) -> Vec<Uncompared<'a>> {
             // A release is stored in its destination, and any other record beside the deployer.
             let holder = if deployer.tool == Tool::Helm { deployer } else { parent };
             let site = if index == 0 { review.pairing.site(holder) } else { &holder.site };
-            let site = Some(site).filter(|_| !is_split(deployer));
+            let site = (!is_split(deployer)).then_some(site);
             let rivals = leftovers.iter().copied().filter(|leftover| shared_name(leftover) == shared_name(deployer));
             let declarations = &mut records.entry((site, deployer.record_name())).or_default()[index];
             declarations.push(deployer);

@@ -33,7 +33,10 @@ impl Dialer {
         let proxy = match config.proxy_url.as_str() {
             "" if is_loopback(server) => None,
             "" => Matcher::from_env().intercept(server),
-            url => Some(Matcher::builder().all(url).build().intercept(server).ok_or_else(unsupported)?),
+            url => {
+                let matcher = Matcher::builder().all(url).build_strict().map_err(|_| unsupported())?;
+                Some(matcher.intercept(server).ok_or_else(unsupported)?)
+            }
         };
         let Some(proxy) = proxy else { return Ok(Dialer::Direct(tcp)) };
         let address = proxy.uri().clone();

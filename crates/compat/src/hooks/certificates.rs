@@ -33,7 +33,7 @@ pub(super) fn make() -> Result<Certificates, String> {
     let key = KeyPair::generate().map_err(text)?;
     let leaf = params.signed_by(&key, &issuer).map_err(text)?;
     let private = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_trust::ring_provider());
     let server = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|e| e.to_string())?

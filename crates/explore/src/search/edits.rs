@@ -331,7 +331,7 @@ impl History<'_> {
         run: &Recording,
         compares: bool,
     ) -> Result<Option<Judgement>, Error> {
-        let baseline = reference::guide(&self.given.runs.read_recursive(), None).baseline;
+        let baseline = reference::guide(&self.given.runs.read(), None).baseline;
         self.search.note_destruction(actions, run, &baseline);
         let mut unresolved = run.activities[actions.len()].unresolved.clone();
         let mut comparison = compares.then(|| self.compare(actions, run, SAMPLES)).transpose()?;

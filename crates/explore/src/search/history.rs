@@ -319,7 +319,7 @@ impl<'a> History<'a> {
     /// Returns whether a new cluster has an obstacle that the first versions of the user's manifests do not cause. An
     /// operator that cannot use a value stops halfway in a new cluster, but keeps its objects in an existing one.
     fn has_new_problem(&self, state: &Checkpoint) -> bool {
-        let runs = self.given.runs.read_recursive();
+        let runs = self.given.runs.read();
         let actions = &self.given.sequence.actions;
         let first_versions = (0..=actions.len()).take_while(|step| !inputs::has_history(&actions[..*step])).count();
         let known =
@@ -426,7 +426,7 @@ fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
     let steps = (*first_new).max(1)..=reference.declarative_steps();
     let steps = steps.filter(|step| !matches!(actions[step - 1].step, Step::Run(_)));
     let destroys_data = |step| {
-        let runs = reference.runs.read_recursive();
+        let runs = reference.runs.read();
         reference::losses_in(&runs[0], step).is_some_and(|losses| losses.destroyed().next().is_some())
     };
     let prefixes = steps.map(|step| &actions[..step]);

@@ -36,7 +36,7 @@ impl History<'_> {
     /// Records a doubt for each random checksum that stays although an input of its Pods changes. Such a checksum
     /// differs in every cluster, so only its own history can show its state.
     fn doubt_checksums(&self, before: &Checkpoint, after: &Checkpoint, steps: &str) {
-        let random = reference::guide(&self.given.runs.read_recursive(), None).baseline.masked();
+        let random = reference::guide(&self.given.runs.read(), None).baseline.masked();
         for (workload, input) in kept_templates(before, after) {
             let checksums = random.iter().filter(|(name, _)| name.stands_for(workload));
             let mut checksums = checksums.filter_map(|(_, field)| field.as_deref());

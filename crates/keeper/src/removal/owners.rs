@@ -45,7 +45,7 @@ impl Dependents<'_> {
             return Ok(facts);
         }
         let contents = match Box::pin(self.read(live)).await {
-            Err(error) if error.is_forbidden() => Some(Contents::Nothing).filter(|_| !self.is_preview),
+            Err(error) if error.is_forbidden() => (!self.is_preview).then_some(Contents::Nothing),
             contents => contents?,
         };
         // A mark counts under any rules, and for any of these owners.

@@ -24,7 +24,7 @@ fn dead() -> Error {
 
 impl Crashing<'_> {
     async fn step<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        match self.left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)) {
+        match self.left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)) {
             Ok(left) if left > 1 => request.await,
             Ok(1) if self.carried_out => {
                 _ = request.await;

@@ -463,7 +463,7 @@ pub(super) fn read_base64(text: &str) -> Result<Vec<u8>, usize> {
     static LENIENT: GeneralPurpose =
         GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
     LENIENT.decode(&*clean).map_err(|error| match error {
-        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
+        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol { offset: at, .. } => at,
         // Go reports the start of the incomplete group of four, or the position of the missing padding.
         base64::DecodeError::InvalidPadding if clean.ends_with('=') => clean.len(),
         base64::DecodeError::InvalidLength(_) | base64::DecodeError::InvalidPadding => clean.len() / 4 * 4,

@@ -46,7 +46,7 @@ fn verifier(ca_file: &Path) -> Result<Arc<dyn ClientCertVerifier>, Box<dyn std::
     if roots.is_empty() {
         return Err("the file contains no PEM certificate".into());
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_trust::ring_provider());
     // Health probes have no certificate.
     Ok(WebPkiClientVerifier::builder_with_provider(roots.into(), provider).allow_unauthenticated().build()?)
 }

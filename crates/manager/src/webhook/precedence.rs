@@ -85,7 +85,7 @@ mod tests {
             for (key, value) in [(VARIANT, variant), (CHALLENGE, challenge)].iter().filter(|it| !it.1.is_empty()) {
                 live.set_at(&["metadata", "annotations", key], (*value).into());
             }
-            let live = Some(&live).filter(|_| !variant.is_empty());
+            let live = (!variant.is_empty()).then_some(&live);
             assert_eq!(precedence.decide("own", live, start + Duration::from_secs(seconds)), expected, "{seconds}");
         }
     }

@@ -33,7 +33,7 @@ impl ServingCertificate {
     pub fn set(&self, bundle: &Bundle) -> Result<(), Error> {
         let chain = CertificateDer::pem_slice_iter(bundle.certificate.as_bytes()).collect::<Result<Vec<_>, _>>()?;
         let key = PrivateKeyDer::from_pem_slice(bundle.key.as_bytes())?;
-        let certified = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?;
+        let certified = CertifiedKey::from_der(chain, key, &tls_trust::ring_provider())?;
         *self.0.write() = Some(Arc::new(certified));
         Ok(())
     }
@@ -46,7 +46,7 @@ impl ResolvesServerCert for ServingCertificate {
 }
 
 pub fn tls(served: Arc<ServingCertificate>, clients: Option<&ClientAuth>) -> Result<ServerConfig, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_trust::ring_provider());
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let builder = match clients {
         Some(clients) => builder.with_client_cert_verifier(clients.verifier.clone()),

@@ -71,10 +71,8 @@ fn check_node(root: &Value, node: &Value, path: &str, structural: bool, depth: u
             return Err(format!("{path}.type: Invalid value: {}", json::to_string(types)));
         }
     }
-    for key in ["pattern"] {
-        if let Some(pattern) = node.str_at(&[key]) {
-            pattern_of(pattern).map_err(|e| format!("{path}.{key}: {e}"))?;
-        }
+    if let Some(pattern) = node.str_at(&["pattern"]) {
+        pattern_of(pattern).map_err(|e| format!("{path}.pattern: {e}"))?;
     }
     for key in ["minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties"] {
         if node.get(key).is_some_and(|v| number(v).is_none_or(|n| n < 0.0)) {

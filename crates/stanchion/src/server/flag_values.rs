@@ -34,7 +34,7 @@ pub fn load_identity(
     let key = load(key.0, key.1, PrivateKeyDer::from_pem_slice)?;
     load(certificate.0, certificate.1, |pem| -> Result<_, Error> {
         let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>()?;
-        Ok(CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?)
+        Ok(CertifiedKey::from_der(chain, key, &tls_trust::ring_provider())?)
     })
 }
 

@@ -71,7 +71,7 @@ impl Ca {
         let key = KeyPair::generate()?;
         let chain = vec![params.signed_by(&key, &self.issuer()?)?.der().clone()];
         let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-        Ok(CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?)
+        Ok(CertifiedKey::from_der(chain, key, &tls_trust::ring_provider())?)
     }
 }
 

@@ -50,7 +50,10 @@ fn frame(kind: u8, flags: u8, stream: [u8; 4], payload: &[u8]) -> Vec<u8> {
 pub fn acceptor() -> (tokio_rustls::TlsAcceptor, String) {
     let issued = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = issued.signing_key.serialize_der().try_into().unwrap();
-    let tls = rustls::ServerConfig::builder().with_no_client_auth();
+    let tls = rustls::ServerConfig::builder_with_provider(tls_trust::ring_provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth();
     let mut tls = tls.with_single_cert(vec![issued.cert.der().clone()], key).unwrap();
     tls.alpn_protocols = vec![b"h2".to_vec()];
     (Arc::new(tls).into(), issued.cert.pem())
@@ -64,7 +67,7 @@ impl Server {
             Server { url: format!("https://{}", listener.local_addr().unwrap()), authority, requests: Arc::default() };
         let (script, requests) = (Arc::new(Mutex::new(VecDeque::from(script.to_vec()))), server.requests.clone());
         tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..usize::MAX {
                 let Ok(stream) = acceptor.accept(listener.accept().await.unwrap().0).await else { continue };
                 let (script, requests) = (script.clone(), requests.clone());
                 tokio::spawn(serve(stream, move || {

@@ -53,7 +53,10 @@ impl Fixture {
         let mut params = rcgen::CertificateParams::new(["api.example.com".to_owned()]).unwrap();
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         let certificate = params.self_signed(&key).unwrap();
-        let tls = rustls::ServerConfig::builder().with_no_client_auth();
+        let tls = rustls::ServerConfig::builder_with_provider(tls_trust::ring_provider().into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth();
         let tls = tls.with_single_cert(vec![certificate.der().clone()], key.serialize_der().try_into().unwrap());
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(tls.unwrap()));
         let backend = Connection::new(&Kubeconfig::read(&self.server.kubeconfig, None).unwrap()).unwrap();

@@ -110,7 +110,7 @@ impl<'o> Run<'o> {
         let evaluation = program.eval(&self.view(), Limits::cost(PER_CALL));
         self.depth.fetch_sub(depth, Ordering::Relaxed);
         let add = |spent: u64| Some(spent.saturating_add(evaluation.cost));
-        let _ = self.cost.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _ = self.cost.try_update(Ordering::Relaxed, Ordering::Relaxed, add);
         evaluation.result.map_err(|why| failed("evaluate", &why))
     }
 }

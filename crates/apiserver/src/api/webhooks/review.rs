@@ -298,7 +298,7 @@ fn go_type(ty: &Type) -> String {
 /// Returns Go's base64 error, whose offset is the start of the incomplete group of four.
 fn base64_error(text: &str, error: &base64::DecodeError) -> String {
     let at = match error {
-        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => *at,
+        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol { offset: at, .. } => *at,
         base64::DecodeError::InvalidPadding if text.ends_with('=') => text.len(),
         base64::DecodeError::InvalidLength(_) | base64::DecodeError::InvalidPadding => text.len() / 4 * 4,
     };

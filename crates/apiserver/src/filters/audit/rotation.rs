@@ -37,7 +37,7 @@ impl Rotating {
     pub fn open(path: &Path, rotation: Rotation, clock: Clock) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).open(path)?;
         let size = file.metadata()?.len();
-        let mut last = [b'\n'];
+        let mut last = *b"\n";
         if let Some(offset) = size.checked_sub(1) {
             // A log that may only be written counts as complete.
             let _ = File::open(path).and_then(|file| file.read_exact_at(&mut last, offset));

@@ -233,7 +233,7 @@ mod tests {
                 if self.stuck {
                     std::future::pending::<()>().await;
                 }
-                let reject = self.reject.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)).is_ok();
+                let reject = self.reject.try_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)).is_ok();
                 if reject {
                     return Err(Unsent { why: "no".into(), again: self.again });
                 }

@@ -52,7 +52,7 @@ async fn bind(request: &Request<'_>, name: &str, binding: &Value, dry_run: bool)
         .rewrite(&key, |pod| {
             let made = unmet(binding, pod, &key).map_or_else(|| bound(pod, binding, &time), Err);
             match made {
-                Ok(pod) => Some(pod).filter(|_| !dry_run),
+                Ok(pod) => (!dry_run).then_some(pod),
                 Err(why) => {
                     rejection = Some(why);
                     None

@@ -66,7 +66,7 @@ pub enum TlsError {
 
 /// The configuration that the files describe. Clients may, but need not, show a certificate.
 pub fn server_config(files: &TlsFiles) -> Result<ServerConfig, TlsError> {
-    let mut provider = rustls::crypto::ring::default_provider();
+    let mut provider = tls_trust::ring_provider();
     // As Go's servers do: AES-128 before AES-256, which costs a quarter more and is no safer here.
     provider.cipher_suites.sort_by_key(|suite| !format!("{:?}", suite.suite()).contains("AES_128"));
     let provider = Arc::new(provider);

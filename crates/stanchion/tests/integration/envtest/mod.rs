@@ -161,7 +161,7 @@ async fn a_test_environment_starts_works_and_ends() {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(serving.der.clone()).unwrap();
     let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_trust::ring_provider());
     let tls = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -70,7 +70,7 @@ async fn a_lost_update_is_reported_with_its_revision() {
     overwrite_last(&file(&dir, "log"), "value of /k/000");
     let found = inspected(&dir);
     assert_eq!((found.doubts["/k/000"], found.entries[0].mod_revision), (Doubt::Outdated, 2));
-    assert_eq!(found.lost_revisions, [5..=5]);
+    assert_eq!(found.lost_revisions, [std::ops::RangeInclusive::new(5, 5)]);
 }
 
 #[tokio::test]
