@@ -16,7 +16,7 @@ defaults:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
     - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       with:
@@ -35,7 +35,7 @@ jobs:
         - {arch: amd64, runner: ubuntu-24.04}
         - {arch: arm64, runner: ubuntu-24.04-arm}
     runs-on: ${{ matrix.runner }}
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     env:
       ARCH: ${{ matrix.arch }}
     steps:
@@ -43,10 +43,10 @@ jobs:
       with:
         persist-credentials: false
     - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-    - name: Install Python, Valgrind and kubectl
+    - name: Install Valgrind and kubectl
       run: |
         apt-get update -qq
-        apt-get install -y -qq --no-install-recommends python3-venv valgrind
+        apt-get install -y -qq --no-install-recommends valgrind
         micromamba create -y -q -p "$RUNNER_TEMP/kubectl" --override-channels -c conda-forge kubernetes-client=1.33.4
     - run: packaging/build --arch "$ARCH" dist
     - run: KUBECTL=$RUNNER_TEMP/kubectl/bin/kubectl packaging/try dist/stanchion-*-linux-"$ARCH".tar.gz
@@ -83,7 +83,7 @@ jobs:
     needs: [linux, macos]
     runs-on: ubuntu-24.04
     # The image's C library comes from this system's package sources.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
     - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       with:
@@ -94,7 +94,8 @@ jobs:
         pattern: packages-*
         merge-multiple: true
         path: dist
-    - run: packaging/assemble --url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" dist
+    - run: scripts/setup python
+    - run: source scripts/lib/needs.sh && packaging/assemble --url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" dist
     - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
       with:
         name: release

@@ -350,7 +350,7 @@ class Sequence:
         self.counts[operation] += 1
 
 
-def work(repository: Repository, seeds: "queue.SimpleQueue[int]", steps: int) -> list[collections.Counter[str]]:
+def work(repository: Repository, seeds: queue.SimpleQueue[int], steps: int) -> list[collections.Counter[str]]:
     """Runs sequences on a pair of servers of its own, because it kills the manager."""
     results = []
     with Pair(repository) as pair, contextlib.suppress(queue.Empty):

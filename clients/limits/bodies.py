@@ -17,6 +17,7 @@ JOB = {"template": {"spec": POD | {"restartPolicy": "Never"}}}
 STORAGE = {"accessModes": ["ReadWriteOnce"]}
 WEBHOOK = {"name": "a.example.com", "clientConfig": {"service": {"namespace": "a", "name": "a"}}, "sideEffects": "None"}
 RULE = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["a"], "operations": ["CREATE"]}
+WEBHOOKS = {"webhooks": [WEBHOOK | {"admissionReviewVersions": ["v1"], "rules": [RULE]}]}
 ROLE = {"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "a"}}
 
 STRING = {"type": "string", "pattern": "^a", "enum": [f"a{n}" for n in range(200)]}
@@ -61,10 +62,7 @@ BASES: dict[str, Json] = {
     "VolumeAttachment": {"spec": {"attacher": "a", "nodeName": "a", "source": {"persistentVolumeName": "a"}}},
     "HorizontalPodAutoscaler": {"spec": {"maxReplicas": 1, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "A", "name": "a"}}},
     **dict.fromkeys(["RoleBinding", "ClusterRoleBinding"], ROLE),
-    **dict.fromkeys(
-        ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"],
-        {"webhooks": [WEBHOOK | {"admissionReviewVersions": ["v1"], "rules": [RULE]}]},
-    ),
+    **dict.fromkeys(["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"], WEBHOOKS),
     "ValidatingAdmissionPolicy": {"spec": {"matchConstraints": {"resourceRules": [RULE]}, "validations": [{"expression": "true"}]}},
     "ValidatingAdmissionPolicyBinding": {"spec": {"policyName": "a", "validationActions": ["Deny"]}},
     "FlowSchema": {"spec": {"priorityLevelConfiguration": {"name": "a"}}},

@@ -2,7 +2,7 @@
 
 import contextlib
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from kubernetes import client, config  # type: ignore
@@ -41,7 +41,7 @@ def reconcile(site: Object) -> Object:
 
 def timestamp(site: Object) -> Object:
     is_looping = has_bug(site, "hot-loop") and site["spec"]["image"] == "web:1"
-    return {"checked": datetime.now(timezone.utc).isoformat()} if is_looping else {}
+    return {"checked": datetime.now(UTC).isoformat()} if is_looping else {}
 
 
 def finalize(site: Object) -> None:

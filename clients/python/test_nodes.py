@@ -359,7 +359,7 @@ class BootstrapControllers(Case):
         self.assertEqual(found, wanted)
 
     def test_only_current_tokens_remain_and_sign(self) -> None:
-        maps, soon = "/api/v1/namespaces/kube-public/configmaps", datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=2)
+        maps, soon = "/api/v1/namespaces/kube-public/configmaps", datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=2)
         self.create(maps, "cluster-info", data={"kubeconfig": "text", "jws-kubeconfig-former": "x"})
         self.token("opaque", "Opaque", usage_bootstrap_signing="true", expiration="2020-01-01T00:00:00Z")
         self.token("nosign")

@@ -18,7 +18,7 @@ FLAGS = ("--workloads=simulated", "--workflow-egress-allow=none")
 FIRST = ("CustomResourceDefinition", "Namespace", "PersistentVolume")
 # The server creates the first of these kinds again, and the guide leaves out the others.
 UNSAVED = """Event Lease Node CSINode Pod ReplicaSet ControllerRevision Endpoints EndpointSlice IPAddress ServiceCIDR APIService ComponentStatus
-    FlowSchema PriorityLevelConfiguration ResourcePermit""".split()  # noqa: SIM905
+    FlowSchema PriorityLevelConfiguration ResourcePermit""".split()
 # Each cluster writes its own ConfigMaps of these names.
 OF_CLUSTER = ("kube-root-ca.crt", "extension-apiserver-authentication", "kube-apiserver-legacy-service-account-token-tracking")
 PARENTS = ("Tenant", "TenantResource", "GlobalTenantResource", "Application")

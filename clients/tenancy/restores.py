@@ -13,7 +13,7 @@ PASSWORD = "{apiVersion: v1, kind: Secret, metadata: {name: password}, stringDat
 # A backup tool creates these first, because nothing else can exist without them.
 FIRST = ["Namespace", "PersistentVolume"]
 OTHERS = """Tenant ClusterRole RoleBinding ConfigMap Secret PersistentVolumeClaim GlobalTenantResource ResourcePermitTemplate ResourcePermit
-    ApplicationRevision ResourceTracker""".split()  # noqa: SIM905
+    ApplicationRevision ResourceTracker""".split()
 JOB = {
     "apiVersion": "batch/v1",
     "kind": "Job",

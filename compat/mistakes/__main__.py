@@ -42,17 +42,17 @@ def start(stack: ExitStack, work: Path) -> list[str]:
 
 def reference_verdict(kubectl: list[str], root: Path, directory: str) -> tuple[str, str]:
     """Render a directory and send it as a dry run. Return the verdict and its reason."""
-    rendered = subprocess.run(RENDER[directory], cwd=root, capture_output=True, text=True)
+    rendered = subprocess.run(RENDER[directory], cwd=root, capture_output=True, text=True, check=False)
     if rendered.returncode != 0:
         return "unrenderable", ""
     create = [*kubectl, "create", "--dry-run=server", "--validate=strict", "-f", "-"]
-    response = subprocess.run(create, input=rendered.stdout, capture_output=True, text=True)
+    response = subprocess.run(create, input=rendered.stdout, capture_output=True, text=True, check=False)
     return ("accepted", "") if response.returncode == 0 else ("rejected", response.stderr.strip()[:200])
 
 
 def errors(binary: str, root: Path, directory: str) -> list[servers.Json]:
     command = [binary, "check", "--validate=strict", "--schemas=crds", "-o", "json", directory]
-    report = json.loads(subprocess.run(command, cwd=root, stdout=subprocess.PIPE).stdout)
+    report = json.loads(subprocess.run(command, cwd=root, stdout=subprocess.PIPE, check=False).stdout)
     return [finding for finding in report["findings"] if finding["severity"] == "error"]
 
 

@@ -1,7 +1,5 @@
 """The commands behind scripts/check, scripts/test, clients/run and .ci/run."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

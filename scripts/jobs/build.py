@@ -1,7 +1,5 @@
 """Builds the executables that some jobs run, with the profile of a plain `cargo test`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

@@ -4,8 +4,6 @@ The inputs of a job are derived, and err towards too many: a job that runs the b
 subjects are chosen here. A file that is the subject of no job and is not in UNTESTED makes every job due.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Sequence
@@ -17,7 +15,7 @@ from .workspace import Crate, Workspace, closure
 
 # Files that no test reads. Some have a linter.
 UNTESTED = (
-    *("*.md", "LICENSE", "justfile", ".dockerignore", ".gitignore", ".pre-commit-hooks.yaml", "clippy.toml", "deny.toml", "rustfmt.toml"),
+    *("*.md", "LICENSE", "justfile", ".dockerignore", ".gitignore", ".pre-commit-hooks.yaml", "clippy.toml", "deny.toml", "ruff.toml", "rustfmt.toml"),
     *("bench/*", "fuzz/*", "crates/*/examples/*", "docs/*.svg", "docs/*.png", "docs/book.toml"),
     *(".github/*", "packaging/cross", "packaging/optimize", "packaging/profiled-rustc", "packaging/requirements.txt", "packaging/try", "packaging/try-image"),
     *("scripts/check-features", "scripts/code-layout", "scripts/lint*", "scripts/record-api", "scripts/server", "scripts/unlinted"),

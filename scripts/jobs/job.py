@@ -1,7 +1,5 @@
 """The description of a job, and its result."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 It starts the executables that `build` has listed, and not Cargo, so that Clippy can use the build directory meanwhile.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Remembers across runs and checkouts which jobs have passed for which inputs, and how long they took."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

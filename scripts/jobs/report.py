@@ -1,7 +1,5 @@
 """Prints the progress and the totals of a run."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 import time

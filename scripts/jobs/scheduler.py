@@ -1,7 +1,5 @@
 """Runs jobs in parallel, and keeps the cores busy while jobs wait for timers."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal
@@ -29,7 +27,7 @@ class Process:
     def __init__(self, job: Job) -> None:
         self.job = job
         self.started = time.monotonic()
-        self.log = tempfile.TemporaryFile()
+        self.log = tempfile.TemporaryFile()  # noqa: SIM115 - It stays open while the job runs.
         # env reports a missing program in the log, as it does any other failure of the job.
         self.child = subprocess.Popen(["env", *job.command], stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log, start_new_session=True)
 

@@ -1,7 +1,5 @@
 """Decides which jobs a check runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """The files of the checkout, as they were when the run started."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

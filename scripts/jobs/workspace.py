@@ -1,7 +1,5 @@
 """Derives from Cargo's metadata and the Rust source which files each crate and each test depends on."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

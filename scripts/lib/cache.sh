@@ -5,14 +5,15 @@
 export STANCHION_DEV_CACHE=${STANCHION_DEV_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/stanchion-dev}
 [[ $STANCHION_DEV_CACHE == /* ]] || STANCHION_DEV_CACHE=$PWD/$STANCHION_DEV_CACHE
 
-# cached_venv NAME REQUIREMENTS: prints the path of a Python environment with those packages, and creates it if they have changed.
+# cached_venv NAME REQUIREMENTS: prints the path of a Python environment with those packages, and creates it if they or Python have changed.
 cached_venv() {
     local venv=$STANCHION_DEV_CACHE/python/$1
     mkdir -p "${venv%/*}"
     (
         flock 9
-        ! cmp -s "$2" "$venv/requirements.txt" || exit 0
-        python3 -m venv --clear "$venv" && "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$2" && cp "$2" "$venv/requirements.txt"
+        wanted=$(python3 --version && cat "$2") || exit
+        [ "$wanted" != "$(cat "$venv/installed" 2>/dev/null)" ] || exit 0
+        python3 -m venv --clear "$venv" && "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$2" && echo "$wanted" >"$venv/installed"
     ) 9>"$venv.lock" >&2 || return
     echo "$venv"
 }

@@ -6,7 +6,7 @@ source scripts/lib/needs.sh
 
 # run_jobs COMMAND ARGUMENT...: replaces the shell with the runner.
 run_jobs() {
-    has python3 || { echo "install Python 3.9 or later first; on Debian, run scripts/setup system" >&2 && exit 2; }
+    has python3 || { echo "install Python 3.15 first, or run scripts/setup python" >&2 && exit 2; }
     PYTHONPATH=$PWD/scripts PYTHONDONTWRITEBYTECODE=1 exec python3 -m jobs "$@"
 }
 

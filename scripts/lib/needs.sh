@@ -6,7 +6,7 @@ source scripts/lib/cache.sh
 
 # Where scripts/setup installs programs.
 tools=$STANCHION_DEV_CACHE/tools
-export PATH=$tools/test/bin:$tools/debian/bin:$PATH
+export PATH=$tools/runtimes/bin:$tools/test/bin:$tools/debian/bin:$PATH
 
 # The oldest version of glibc that the portable binaries run on.
 export OLDEST_GLIBC=2.17
@@ -23,11 +23,18 @@ has() {
     emulated-node) [ -z "$(missing_of root linux-x86_64 tap-devices qemu-system-x86_64 mmdebstrap mke2fs python3 kubeadm)" ] ;;
     root) [ "$(id -u)" = 0 ] ;;
     tap-devices) unshare --net ip tuntap add tap0 mode tap 2>/dev/null ;;
-    python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
+    python3) python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null ;;
+    python3-venv) has python3 && python3 -c 'import ensurepip' 2>/dev/null ;;
+    node) reports_release 26 node --version ;;
+    javac) reports_release 25 javac -version ;;
+    mvn) has javac && command -v mvn >/dev/null ;;
     *" "*) echo "scripts/lib/needs.sh does not know the prerequisite \"$1\"" >&2 && return 1 ;;
     *) command -v "$1" >/dev/null ;;
     esac
 }
+
+# reports_release OLDEST COMMAND...: returns whether the first number that the command prints is at least OLDEST.
+reports_release() { [[ $("${@:2}" 2>/dev/null) =~ [0-9]+ ]] && ((BASH_REMATCH[0] >= $1)); }
 
 can_mount() {
     local directory status=0
