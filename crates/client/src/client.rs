@@ -70,7 +70,7 @@ impl Client {
     #[must_use]
     pub fn with_user_agent(&self, agent: &str) -> Client {
         let mut headers = (*self.headers).clone();
-        if let Ok(agent) = HeaderValue::from_str(agent) {
+        if let Ok(agent) = HeaderValue::from_bytes(agent.as_bytes()) {
             headers.insert(USER_AGENT, agent);
         }
         Client { headers: Arc::new(headers), ..self.clone() }
@@ -86,7 +86,7 @@ impl Client {
         for (header, name) in
             groups.iter().map(|group| ("impersonate-group", *group)).chain([("impersonate-user", user)])
         {
-            match HeaderValue::from_str(name) {
+            match HeaderValue::from_bytes(name.as_bytes()) {
                 Ok(name) => _ = headers.append(HeaderName::from_static(header), name),
                 Err(_) => invalid_identity = true,
             }
@@ -238,6 +238,12 @@ mod tests {
         fn send(&self, _: http::Request<Bytes>) -> crate::BoxFuture<'_, Result<Response>> {
             Box::pin(async { Ok(http::Response::new(crate::whole("{}"))) })
         }
+    }
+
+    #[test]
+    fn a_user_agent_need_not_be_ascii() {
+        let client = Client::new(Arc::new(Accepting)).with_user_agent("opérateur/1");
+        assert_eq!(client.headers[USER_AGENT].as_bytes(), "opérateur/1".as_bytes());
     }
 
     #[tokio::test]

@@ -147,7 +147,7 @@ impl Client {
         let mut builder = hyper::Request::builder().method(request.method.as_str()).uri(request.path.as_str());
         builder = builder.header("Host", self.target.address.to_string());
         for (name, value) in &request.headers {
-            builder = builder.header(name, value);
+            builder = builder.header(name, value.as_bytes());
         }
         let body = Full::from(request.body.clone().unwrap_or_default());
         let request = builder.body(body).map_err(|e| e.to_string())?;

@@ -101,7 +101,7 @@ fn bearer(token: &str) -> Result<Option<HeaderValue>, ConfigError> {
     if token.is_empty() {
         return Ok(None);
     }
-    let header = HeaderValue::try_from(format!("Bearer {token}"));
+    let header = HeaderValue::try_from(format!("Bearer {token}").into_bytes());
     let mut header = header.map_err(|_| ConfigError::invalid("the token contains control characters"))?;
     header.set_sensitive(true);
     Ok(Some(header))
@@ -114,6 +114,12 @@ mod tests {
     async fn token(credentials: &Credentials) -> String {
         let credential = credentials.current().await.unwrap();
         credential.authorization.as_ref().unwrap().to_str().unwrap().to_owned()
+    }
+
+    #[test]
+    fn a_token_may_have_any_characters_but_control_characters() {
+        assert_eq!(bearer("clé").unwrap().unwrap().as_bytes(), "Bearer clé".as_bytes());
+        assert!(bearer("a\nb").is_err());
     }
 
     #[tokio::test]

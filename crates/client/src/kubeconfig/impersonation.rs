@@ -31,11 +31,26 @@ impl Impersonation {
             values.iter().map(move |value| (format!("extra-{}", utf8_percent_encode(key, NON_ALPHANUMERIC)), value))
         });
         let header = |(name, value): (String, &String)| {
-            let header =
-                HeaderName::try_from(format!("impersonate-{name}")).ok().zip(HeaderValue::try_from(value).ok());
+            let header = HeaderName::try_from(format!("impersonate-{name}"))
+                .ok()
+                .zip(HeaderValue::from_bytes(value.as_bytes()).ok());
             let header = header.filter(|_| name != "user" || !value.trim().is_empty());
             header.ok_or_else(|| ConfigError::Invalid(format!("cannot impersonate {name} {value:?}")))
         };
         fixed.map(|(name, value)| (name.to_owned(), value)).chain(extra).map(header).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_need_not_be_ascii() {
+        let identity =
+            Impersonation { user: "zoë".into(), groups: vec!["équipe".into()], ..Impersonation::default() };
+        let headers = identity.headers().unwrap();
+        assert_eq!(headers["impersonate-user"].as_bytes(), "zoë".as_bytes());
+        assert_eq!(headers["impersonate-group"].as_bytes(), "équipe".as_bytes());
     }
 }

@@ -169,7 +169,7 @@ impl WebhookClient {
             return Err(format!("{} is not an https URL", go::quote(url)));
         }
         let transport = self.transport(bundle)?;
-        let bearer = bearer.map(|token| HeaderValue::try_from(format!("Bearer {token}"))).transpose();
+        let bearer = bearer.map(|token| HeaderValue::try_from(format!("Bearer {token}").into_bytes())).transpose();
         let bearer = bearer.map_err(|error| format!("invalid bearer token: {error}"))?;
         let call = Call { authorization: bearer.as_ref().zip(uri.authority()), ..self.within(&transport, timeout) };
         let config = ClientConfig { target: Target::Url(url.to_owned()), bundle: bundle.to_owned() };

@@ -223,7 +223,7 @@ fn escape(path: &str) -> String {
 }
 
 fn header_value(text: String) -> Outcome<HeaderValue> {
-    Ok(HeaderValue::try_from(text).map_err(Status::internal)?)
+    Ok(HeaderValue::try_from(text.into_bytes()).map_err(Status::internal)?)
 }
 
 fn unavailable(message: String) -> Failure {

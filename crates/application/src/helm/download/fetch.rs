@@ -45,7 +45,7 @@ impl<'a> Fetch<'a> {
         let mut headers = HeaderMap::from_iter([(ACCEPT, HeaderValue::from_static("*/*"))]);
         if let Some(authorization) = &credentials.authorization {
             let invalid = |_| Error::Permanent("the credentials are not a valid header".to_owned());
-            headers.insert(AUTHORIZATION, authorization.parse().map_err(invalid)?);
+            headers.insert(AUTHORIZATION, HeaderValue::from_bytes(authorization.as_bytes()).map_err(invalid)?);
         }
         let request = Request { url: url.to_string(), headers, tls: credentials.tls.clone(), ..Request::default() };
         Ok(Fetch { request, what, limit })
