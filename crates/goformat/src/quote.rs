@@ -1,6 +1,7 @@
 //! Go's quoted strings.
 
 use std::fmt::Write;
+use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
 
 /// Quotes a string as `strconv.Quote` does: double quotes, Go's escapes, non-printable characters escaped.
 pub fn quote(s: &str) -> String {
@@ -48,16 +49,10 @@ fn push_escaped(out: &mut String, c: char, delimiter: char) {
     }
 }
 
-/// Implements Go's `unicode.IsPrint`, by way of Rust's debug escapes: both print graphic characters and the ASCII space only.
-/// Grapheme-extending marks, which Rust escapes when they stand first, are graphic.
+/// Implements Go's `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the ASCII space.
 pub fn is_print(c: char) -> bool {
     if c.is_ascii() {
         return (' '..='~').contains(&c);
     }
-    let mut buffer = [0u8; 5];
-    buffer[0] = b'a';
-    let end = 1 + c.encode_utf8(&mut buffer[1..]).len();
-    // After a letter, an extending mark is shown as it is.
-    let text = std::str::from_utf8(&buffer[..end]).unwrap_or_default();
-    text.escape_debug().nth(1) == Some(c)
+    !matches!(c.general_category_group(), GeneralCategoryGroup::Separator | GeneralCategoryGroup::Other)
 }

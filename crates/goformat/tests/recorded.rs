@@ -25,3 +25,13 @@ fn values_and_errors_match_go() {
         assert_eq!(result.unwrap_or_else(|message| message), case[2], "{case:?}");
     }
 }
+
+#[test]
+fn printable_characters_match_go() {
+    for c in ['é', '日', '😀', '\u{301}', '\u{34f}', '\u{3164}', '\u{fe0f}', '\u{e0100}'] {
+        assert!(goformat::is_print(c), "{c:?}");
+    }
+    for c in ['\u{85}', '\u{a0}', '\u{ad}', '\u{378}', '\u{200b}', '\u{2028}', '\u{3000}', '\u{e000}', '\u{10ffff}'] {
+        assert!(!goformat::is_print(c), "{c:?}");
+    }
+}
