@@ -54,13 +54,8 @@ impl Ecdsa {
         match self.curve {
             Curve::P256 => p256::ecdsa::VerifyingKey::from_sec1_bytes(key)?
                 .verify_prehash(hash, &p256::ecdsa::Signature::from_der(signature)?),
-            Curve::P521 => {
-                // The library rejects digests much shorter than the field. Leading zeros do not change the number.
-                let mut padded = [0; 64];
-                padded[64 - hash.len()..].copy_from_slice(hash);
-                p521::ecdsa::VerifyingKey::from_sec1_bytes(key)?
-                    .verify_prehash(&padded, &p521::ecdsa::Signature::from_der(signature)?)
-            }
+            Curve::P521 => p521::ecdsa::VerifyingKey::from_sec1_bytes(key)?
+                .verify_prehash(hash, &p521::ecdsa::Signature::from_der(signature)?),
         }
     }
 }

@@ -123,11 +123,7 @@ fn ecdsa(curve: &Oid<'_>, digest: &Algorithm) -> Option<Scheme> {
 fn verify_p521(key: &[u8], algorithm: &'static Algorithm, data: &[u8], signed: &[u8]) -> Option<()> {
     let key = p521::ecdsa::VerifyingKey::from_sec1_bytes(key).ok()?;
     let signed = p521::ecdsa::Signature::from_der(signed).ok()?;
-    // The number that is signed, at the length of the curve's own.
-    let hash = digest::digest(algorithm, data);
-    let mut number = [0u8; 66];
-    number.get_mut(66 - hash.as_ref().len()..)?.copy_from_slice(hash.as_ref());
-    key.verify_prehash(&number, &signed).ok()
+    key.verify_prehash(digest::digest(algorithm, data).as_ref(), &signed).ok()
 }
 
 #[cfg(test)]
