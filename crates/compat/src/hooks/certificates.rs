@@ -30,7 +30,7 @@ pub(super) fn make() -> Result<Certificates, String> {
     let mut params = CertificateParams::new(names).map_err(text)?;
     params.distinguished_name.push(DnType::CommonName, "kcompat-hooks");
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    let key = KeyPair::generate().map_err(text)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(text)?;
     let leaf = params.signed_by(&key, &issuer).map_err(text)?;
     let private = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
     let provider = Arc::new(tls_trust::ring_provider());
@@ -49,5 +49,5 @@ fn authority(name: &str) -> Result<(CertificateParams, KeyPair), String> {
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    Ok((params, KeyPair::generate().map_err(|e| e.to_string())?))
+    Ok((params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|e| e.to_string())?))
 }

@@ -108,8 +108,9 @@ impl Certificate {
             }
         }
         let names = services.iter().map(Route::host_name).chain([Ipv4Addr::LOCALHOST.to_string()]);
-        let pair = rcgen::generate_simple_self_signed(names.collect::<Vec<_>>())?;
-        Ok(Certificate { services, pem: pair.cert.pem(), key: pair.signing_key.serialize_pem() })
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let certificate = rcgen::CertificateParams::new(names.collect::<Vec<_>>())?.self_signed(&key)?;
+        Ok(Certificate { services, pem: certificate.pem(), key: key.serialize_pem() })
     }
 
     /// Returns whether any webhook names a Service.

@@ -142,7 +142,7 @@ impl Bundle {
     fn issue(self, names: &[String], now: OffsetDateTime) -> Result<Self, rcgen::Error> {
         let authority_key = KeyPair::from_pem(&self.authority_key)?;
         let issuer = Issuer::from_ca_cert_pem(first(&self.authorities), authority_key)?;
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let params = server_params("stanchion-manager", now, CERTIFICATE[0], names)?;
         let certificate = params.signed_by(&key, &issuer)?.pem();
         Ok(Bundle { certificate, key: key.serialize_pem(), ..self })
@@ -151,7 +151,7 @@ impl Bundle {
 
 /// A new authority and its key. No other one is called so.
 fn authority(now: OffsetDateTime) -> Result<(String, String), rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut random = [0; 4];
     // Without randomness, the time nearly always distinguishes them.
     _ = getrandom::fill(&mut random);
@@ -194,6 +194,12 @@ mod tests {
         let all = facts(&bundle.authorities);
         let served = facts(&bundle.certificate);
         (all.len(), served.first().map(|c| &c.issuer) == all.first().map(|a| &a.subject))
+    }
+
+    #[test]
+    fn an_authority_has_a_p256_key() {
+        let (_, key) = authority(OffsetDateTime::UNIX_EPOCH).unwrap();
+        assert_eq!(KeyPair::from_pem(&key).unwrap().algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
     }
 
     #[test]

@@ -68,7 +68,7 @@ impl Ca {
     pub fn issue_identity(self, user: &str) -> Result<CertifiedKey, super::Error> {
         let mut params = client_params(user, None, self.certificate.not_before);
         (params.not_before, params.not_after) = (self.certificate.not_before, self.certificate.not_after);
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let chain = vec![params.signed_by(&key, &self.issuer()?)?.der().clone()];
         let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
         Ok(CertifiedKey::from_der(chain, key, &tls_trust::ring_provider())?)
@@ -310,7 +310,7 @@ impl Pki {
 }
 
 fn key(file: &Path) -> Result<KeyPair, PkiError> {
-    KeyPair::generate().map_err(at(file))
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(at(file))
 }
 
 fn at(path: &Path) -> impl FnOnce(rcgen::Error) -> PkiError {
