@@ -266,10 +266,14 @@ impl Facts<'_> {
             && self.settings.validation != Some(FieldValidation::Strict)
             && !self.is_changed
             && self.revision.deployers.iter().any(|other| other.site.is_cluster);
+        // The server blames the labels of a template for an absent selector.
+        let lacks_selector =
+            error.field == "spec.template.metadata.labels" && manifest.field("spec.selector").is_none();
+        let culprit = if lacks_selector { "spec.selector" } else { &error.field };
         // Server-side apply merges an incomplete object with the fields of other deployers.
         let may_be_completed = || {
             deployer.request(manifest).method == Method::ServerSide
-                && error.message.starts_with(&format!("{}: Required value", error.field))
+                && self.diagnostics.iter().any(|it| it.message.starts_with(&format!("{culprit}: Required value")))
                 && references::may_be_shared(&self.entry, self.revision)
         };
         let may_patch = deployer.may_patch(&manifest.value) || may_refute && may_be_completed();
@@ -291,7 +295,7 @@ impl Facts<'_> {
             (may_have_other_schema, Doubt::CatalogVersion),
             (self.has_borrowed_crd, Doubt::BorrowedCrd),
             (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
-            (may_patch && manifest.field(&error.field).is_none(), Doubt::LiveObject),
+            (may_patch && manifest.field(culprit).is_none(), Doubt::LiveObject),
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
             (error.cause == Cause::RejectedUpdate && may_be_gone, Doubt::ExpiredJob),
             (self.policies.iter().any(|policy| denies_by_user(policy, &error.message)), Doubt::User),

@@ -104,14 +104,15 @@ fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
 }
 
 /// Returns whether another deployer of the cluster applies an object too, or may do so: its objects are unknown, and Helm
-/// starts the names of objects with that of their release.
+/// starts the names of objects with that of their release. The cluster's installer is such a deployer in `kube-system`.
 pub(crate) fn may_be_shared(entry: &Entry, revision: Revision) -> bool {
     let own @ [_, namespace, own_name] = name(entry.manifest);
     let is_other = |other: &Deployer| other.site.may_overlap(&entry.deployer.site) && other.name != entry.deployer.name;
     let may_create = |other: &Deployer| {
         other.tool != Tool::User && may_create_in(other, namespace) && own_name.starts_with(other.object.name())
     };
-    revision.deployers.iter().any(|other| is_other(other) && may_create(other))
+    namespace == "kube-system"
+        || revision.deployers.iter().any(|other| is_other(other) && may_create(other))
         || revision.entries.iter().any(|other| is_other(other.deployer) && name(other.manifest) == own)
 }
 

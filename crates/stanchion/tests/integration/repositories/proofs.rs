@@ -172,6 +172,19 @@ fn an_incomplete_object_may_patch_that_of_a_release() {
 }
 
 #[test]
+fn an_incomplete_object_may_patch_that_of_the_installer() {
+    let repository = Repository::isolated(&[(".git/HEAD", ""), ("shop.yaml", &application("ServerSideApply=true"))]);
+    for (namespace, severity) in [("kube-system", "warning"), ("a", "error")] {
+        let head = format!("apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: dns, namespace: {namespace}}}");
+        let spec = "spec: {template: {metadata: {labels: {a: b}}, spec: {priorityClassName: high}}}";
+        repository.write("apps/dns.yaml", &format!("{head}\n{spec}\n"));
+        let fields = ["selector", "template.metadata.labels", "template.spec.containers"];
+        let expected = fields.map(|field| format!("{severity}: Deployment dns: spec.{field}"));
+        repository.reports(".", &expected.each_ref().map(String::as_str));
+    }
+}
+
+#[test]
 fn a_scaffold_and_a_selector_of_clusters_prove_nothing() {
     let repository = Repository::isolated(&[
         (".git/HEAD", ""),
