@@ -48,6 +48,8 @@ jobs:
         apt-get update -qq
         apt-get install -y -qq --no-install-recommends valgrind
         micromamba create -y -q -p "$RUNNER_TEMP/kubectl" --override-channels -c conda-forge kubernetes-client=1.33.4
+    # conda-forge can be a version of LLVM behind Rust.
+    - run: rustup toolchain install --profile minimal --component llvm-tools
     - run: packaging/build --arch "$ARCH" dist
     - run: KUBECTL=$RUNNER_TEMP/kubectl/bin/kubectl packaging/try dist/stanchion-*-linux-"$ARCH".tar.gz
     - name: Install the Debian package
