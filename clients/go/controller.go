@@ -14,7 +14,7 @@ const fieldOwner = client.FieldOwner("cache-operator")
 
 // Setup adds the controller and the defaulting, validating and conversion webhooks to a manager.
 func Setup(manager ctrl.Manager) error {
-	err := ctrl.NewWebhookManagedBy(manager).For(&Cache{}).WithDefaulter(webhooks{}).WithValidator(webhooks{}).Complete()
+	err := ctrl.NewWebhookManagedBy(manager, &Cache{}).WithDefaulter(webhooks{}).WithValidator(webhooks{}).Complete()
 	if err != nil {
 		return err
 	}

@@ -126,7 +126,7 @@ def a_typed_object_is_created_read_changed_and_deleted():
     assert patched.data == {"b": "2"}
     patched = core.patch_namespaced_config_map("c", "default", [{"op": "add", "path": "/data/c", "value": "3"}])
     assert patched.data == {"b": "2", "c": "3"}
-    assert core.delete_namespaced_config_map("c", "default").status == "Success"
+    assert core.delete_namespaced_config_map("c", "default")["status"] == "Success"
     fails(404, "NotFound", core.read_namespaced_config_map, "c", "default")
 
 
