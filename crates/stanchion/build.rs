@@ -5,7 +5,7 @@
 
 use std::{env, fs, io, path::Path};
 
-/// Prefixes of symbol names, one per line. An empty line starts a group that is placed after the previous one.
+/// Patterns for the start of a symbol, one per line. An empty line starts a group that is placed after the previous one.
 const LAYOUT: &str = "code-layout.txt";
 
 fn main() -> io::Result<()> {
