@@ -52,10 +52,11 @@ pub struct Cluster {
 impl Cluster {
     pub async fn start(flavor: Flavor, program: &Path) -> Result<Self> {
         let directory = tempfile::tempdir()?;
-        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-        let certificate = rcgen::CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
-        std::fs::write(directory.path().join("tls.crt"), certificate.pem())?;
-        std::fs::write(directory.path().join("tls.key"), key.serialize_pem())?;
+        let signing_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let cert = rcgen::CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&signing_key)?;
+        let identity = rcgen::CertifiedKey { cert, signing_key };
+        std::fs::write(directory.path().join("tls.crt"), identity.cert.pem())?;
+        std::fs::write(directory.path().join("tls.key"), identity.signing_key.serialize_pem())?;
         std::fs::write(directory.path().join("tokens.csv"), compat::server::TOKENS)?;
         let (address, store, peer) = (free_address()?, free_address()?, free_address()?);
         let mut etcd = None;
@@ -90,7 +91,7 @@ impl Cluster {
         }
 
         let mut roots = rustls::RootCertStore::empty();
-        roots.add(certificate.der().clone())?;
+        roots.add(identity.cert.der().clone())?;
         // Go clients prefer AES-128.
         let mut provider = tls_trust::ring_provider();
         provider.cipher_suites = vec![rustls::crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256];
