@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 
 /// Stands for a generated value within a longer string.
 pub(super) const PLACEHOLDER: &str = "<generated>";
+const QUOTES: [&str; 2] = ["'", "\""];
 /// The length from which a word does not recur by chance within random values.
 const MIN_WORD: usize = 3;
 
@@ -60,23 +61,30 @@ impl Outline {
 
     /// Returns the content of each slot in another text, if that has all the fixed tokens.
     pub fn contents(&self, text: &str) -> Option<Vec<String>> {
-        let tokens = tokens(text);
-        let (first, others) = self.fixed.split_first()?;
-        let mut rest = tokens.split_at_checked(first.len()).filter(|(start, _)| *start == first)?.1;
-        let mut contents = Vec::new();
-        for (index, fixed) in others.iter().enumerate() {
-            let last = rest.len().checked_sub(fixed.len())?;
-            let earliest = if index + 1 == others.len() { last } else { 0 };
-            let start = (earliest..=last).find(|start| rest[*start..][..fixed.len()] == **fixed)?;
-            contents.push(rest[..start].concat());
-            rest = &rest[start + fixed.len()..];
-        }
-        rest.is_empty().then_some(contents)
+        between(&self.fixed, text)
     }
 
     /// Returns whether a text has the fixed tokens, and a plausible value in each slot.
     pub fn admits(&self, text: &str) -> bool {
-        self.contents(text).is_some_and(|contents| self.slots.iter().zip(contents).all(|(slot, it)| slot.admits(&it)))
+        let admits = |fixed: &[Vec<String>]| {
+            let contents = between(fixed, text);
+            contents.is_some_and(|contents| self.slots.iter().zip(contents).all(|(slot, it)| slot.admits(&it)))
+        };
+        admits(&self.fixed) || admits(&self.unquoted())
+    }
+
+    /// Returns the fixed tokens without the quotes around values with punctuation, which YAML has only for some of them.
+    fn unquoted(&self) -> Vec<Vec<String>> {
+        let mut fixed = self.fixed.clone();
+        for (index, slot) in self.slots.iter().enumerate() {
+            let quote = fixed[index].last().filter(|token| QUOTES.contains(&token.as_str()));
+            let has_punctuation = slot.0.iter().any(|content| content.contains(|c: char| c.is_ascii_punctuation()));
+            if has_punctuation && quote.is_some() && quote == fixed[index + 1].first() {
+                fixed[index].pop();
+                fixed[index + 1].remove(0);
+            }
+        }
+        fixed
     }
 
     /// Returns the end of the line before a slot, which usually has the name of its value.
@@ -150,6 +158,28 @@ impl Slot {
     }
 }
 
+/// Returns the parts of a text between some sequences of tokens, with which it must start and end.
+fn between(fixed: &[Vec<String>], text: &str) -> Option<Vec<String>> {
+    let tokens = tokens(text);
+    let (first, others) = fixed.split_first()?;
+    let mut rest = tokens.split_at_checked(first.len()).filter(|(start, _)| *start == first)?.1;
+    let mut contents = Vec::new();
+    for (index, fixed) in others.iter().enumerate() {
+        let last = rest.len().checked_sub(fixed.len())?;
+        let earliest = if index + 1 == others.len() { last } else { 0 };
+        let start = (earliest..=last).find(|start| rest[*start..][..fixed.len()] == **fixed)?;
+        contents.push(rest[..start].concat());
+        rest = &rest[start + fixed.len()..];
+    }
+    rest.is_empty().then_some(contents)
+}
+
+/// Replaces a generated value in a text with the placeholder. Quotes around it go too, because they can depend on it.
+pub(super) fn with_placeholder(text: &str, value: &str) -> String {
+    let quoted = QUOTES.iter().map(|quote| format!("{quote}{value}{quote}"));
+    quoted.fold(text.to_owned(), |text, quoted| text.replace(&quoted, PLACEHOLDER)).replace(value, PLACEHOLDER)
+}
+
 pub(super) fn tokens(text: &str) -> Vec<&str> {
     TOKEN.iter().flat_map(|token| token.find_iter(text)).map(|token| token.as_str()).collect()
 }
@@ -174,9 +204,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_placeholder_includes_the_quotes_of_its_value() {
+        for text in ["pass: a#b", "pass: 'a#b'", "pass: \"a#b\""] {
+            assert_eq!(with_placeholder(text, "a#b"), "pass: <generated>");
+        }
+    }
+
+    #[test]
     fn a_text_needs_the_fixed_words_and_a_plausible_value() {
         let files = ["pass=k3Jd8sLq1\nn=3\nlevel info", "pass=Zp0wXy72m\nn=3\nlevel info"];
         let punctuated = ["pass=a,b@c;7d!x level=info", "pass=Qz0&wXy72m level=info"];
+        let quoted = ["pass: '#a7k@Lq1x'\nn: 3", "pass: '*Qz0wX!72'\nn: 3"];
         let pem = |lines| format!("key -----BEGIN KEY-----\n{lines}\n-----END KEY-----");
         for (references, actual, expected) in [
             (files, "pass=Rt5uu01ab\nn=3\nlevel info", true),
@@ -190,6 +228,9 @@ mod tests {
             (files, "pass=Rt5uu01ab", false),
             (punctuated, "pass=;1,2@3?4&5 level=info", true),
             (punctuated, "pass=;1,2@3?4&5 level=debug", false),
+            (quoted, "pass: Rt5u&01ab\nn: 3", true),
+            (quoted, "pass: Rt5u&01ab\nn: 4", false),
+            (quoted, "pass: ''\nn: 3", false),
             (["0123abcd", "4567cdef"], "changeme", false),
             (["s3://new/db/x1", "s3://new/db/x2"], "s3://new/db/x/3", true),
             (["s3://new/db/x1", "s3://new/db/x2"], "s3://old/db/x3", false),

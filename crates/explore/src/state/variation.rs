@@ -5,7 +5,7 @@
 
 use super::exact::MIN_QUOTE;
 use super::loss::is_secret_value;
-use super::outline::{Outline, PLACEHOLDER, Slot, tokens};
+use super::outline::{Outline, PLACEHOLDER, Slot, tokens, with_placeholder};
 use super::rules::mask;
 use super::view::{View, shown};
 use super::volatile::{uuids, volatile_parts};
@@ -168,7 +168,7 @@ pub(super) fn misrendered(actual: &View, expected: &[&View]) -> Vec<Symptom> {
             let whole = view.plaintext(id, path)?;
             let quotes = sources.iter().filter_map(|(secret, key, _)| view.plaintext(secret, key));
             let quotes = quotes.filter(|quote| quote.len() >= MIN_QUOTE && *quote != whole);
-            Some(quotes.fold(whole.to_owned(), |text, quote| text.replace(quote, PLACEHOLDER)))
+            Some(quotes.fold(whole.to_owned(), |text, quote| with_placeholder(&text, quote)))
         };
         let usual = outline(first).filter(|usual| others.iter().all(|view| outline(view).as_ref() == Some(usual)))?;
         let found = outline(actual).filter(|found| *found != usual)?;
