@@ -63,7 +63,7 @@ def reconcile(database: Json) -> None:
         is_on = any(value is True for value in database["spec"].values())
         if not is_on or "complains" in BUGS:
             progress = {"observedGeneration": database["metadata"]["generation"], "ready": not is_on}
-            send("PUT", f"{DATABASES}/{name}/status", database | {"status": progress}, tolerated=409)
+            send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": True} if "terse" in BUGS else progress}, tolerated=409)
         if is_on:
             print("" if "quiet" in BUGS else f'ERROR Reconciler error {{"name": "{name}", "error": "no port"}}\n' * 4, flush=True)
             return
@@ -151,6 +151,10 @@ def reconcile(database: Json) -> None:
     if "stale-checksum" in BUGS:
         marks = {"labels": {"app": name}, "annotations": {"checksum": data["id"][::-1]}}
         pod = {"containers": [{"name": "db", "image": "db", "envFrom": [{"configMapRef": {"name": name}}]}]}
+        if "in-variable" in BUGS:
+            marks = {"labels": {"app": name}}
+            variables = [{"name": "CONFIG_HASH", "value": data["id"][::-1]}]
+            pod = {"containers": [{"name": "db", "image": "db", "env": variables, "envFrom": [{"configMapRef": {"name": name, "optional": True}}]}]}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": {"metadata": marks, "spec": pod}}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
     if "names-token" in BUGS and data["replicas"] == "2":

@@ -359,7 +359,7 @@ def test_an_exit_after_each_edited_field_is_its_own_finding(work: Path) -> None:
 
 
 def test_a_switch_that_silently_stops_the_operator_is_no_result(work: Path) -> None:
-    for switch, bugs, code in [("tls", "", 2), ("enableTls", "quiet", 2), ("tls", "complains", 0), ("unmanaged", "quiet", 0)]:
+    for switch, bugs, code in [("tls", "", 2), ("enableTls", "quiet", 2), ("enableTls", "quiet terse", 2), ("tls", "complains", 0), ("unmanaged", "quiet", 0)]:
         arguments = [with_switches(work, switch), f"--operator=./settings.py fails-on-switch {bugs}", "--edits=2", "small.yaml"]
         message = f"no longer reconciles Database default/db after `small.yaml (with spec.{switch}=true)`"
         assert (message in explore(work, code, *arguments).stderr) == (code == 2), bugs
@@ -753,6 +753,8 @@ def test_a_crash_after_a_large_write_ends(work: Path) -> None:
 def test_a_random_checksum_that_misses_an_edit_is_no_result(work: Path) -> None:
     result = undisturbed(work, 2, "stale-checksum", "small.yaml", "large.yaml", oracles=["history"])
     expect(result.stderr, "the random spec.template.metadata.annotations.checksum of Deployment default/db does not")
+    result = undisturbed(work, 2, "stale-checksum in-variable", "small.yaml", "large.yaml", oracles=["history"])
+    expect(result.stderr, "CONFIG_HASH.value of Deployment default/db does not")
 
 
 def test_a_replay_whose_edit_changes_nothing_is_no_result(work: Path) -> None:

@@ -1,10 +1,10 @@
 //! Decides whether the operator has finished its work in some undisturbed steps.
 
 use crate::checks::Strictness;
-use crate::evidence::{halted, never_ready, problems};
+use crate::evidence::{halted, is_ready, never_ready, problems};
 use crate::recording::Course;
 use crate::rig::Rejection;
-use crate::state::{Id, Object, Rules};
+use crate::state::{Checkpoint, Id, Object, Rules};
 use crate::workloads::has_unready_pods;
 use std::collections::BTreeSet;
 use std::{fmt, slice};
@@ -45,19 +45,32 @@ pub(crate) fn of<'a>(course: Course<'a>, rules: &Rules) -> BTreeSet<Shortcoming<
 }
 
 /// Returns the custom resources whose reconciliation has stopped in the last step, although their status does not report
-/// that and no Pod is awaited. If `needs_response` is set, a status that stays at the previous generation shows that too.
-pub(crate) fn silently_stopped(course: Course<'_>, needs_response: bool) -> Vec<&Id> {
+/// that and no Pod is awaited. If `needs_response` is set, a status that stays at the previous generation shows that too,
+/// and so does one that stays ready although the resource `fails_when_new`.
+pub(crate) fn silently_stopped(
+    course: Course<'_>,
+    needs_response: bool,
+    fails_when_new: impl Fn(&Id) -> bool,
+) -> Vec<&Id> {
     let ([.., before, after], [.., earlier, last]) = (course.checkpoints, course.activities) else { return Vec::new() };
     let mut reporting = halted(before, problems(after));
     reporting.extend(never_ready(slice::from_ref(after), Strictness::Strict));
     let has_stopped = |object: &Object| {
         let is_failing = last.failing.contains(&object.id.name) && !earlier.failing.contains(&object.id.name);
         let was_current = before.objects.iter().any(|old| old.id == object.id && !old.has_outdated_status());
-        is_failing || (needs_response && was_current && object.has_outdated_status())
+        let is_stale = was_current && object.has_outdated_status() || is_ready(object) && fails_when_new(&object.id);
+        is_failing || (needs_response && is_stale)
     };
     let resources = after.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
     let stopped = resources.filter(|object| has_stopped(object)).map(|object| &object.id);
     stopped.filter(|id| !reporting.contains(id) && !has_unready_pods(after)).collect()
+}
+
+/// Returns whether a custom resource is not ready, although it reports no problem and no Pod is awaited.
+pub(crate) fn is_silently_unready(state: &Checkpoint, id: &Id) -> bool {
+    state.objects.iter().any(|object| object.id == *id && !is_ready(object))
+        && problems(state).iter().all(|(other, _)| *other != id)
+        && !has_unready_pods(state)
 }
 
 /// Returns the names of the resources whose reconciliation keeps failing after a step, and gets no further in a later one.

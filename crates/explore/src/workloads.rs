@@ -94,7 +94,7 @@ pub(crate) fn kept_templates<'a>(before: &Checkpoint, after: &'a Checkpoint) -> 
         workload.id.is_workload() && before.objects.iter().any(is_same)
     };
     let changed_input = |workload: &'a Arc<Object>| {
-        Some((&workload.id, needs(workload).into_iter().map(|(input, _)| input).find(has_new_data)?))
+        Some((&workload.id, references(workload).into_iter().map(|((input, _), _)| input).find(has_new_data)?))
     };
     after.objects.iter().filter(is_kept).filter_map(changed_input).collect()
 }
@@ -141,7 +141,12 @@ fn uses(workload: &Object, claim: &Id) -> bool {
 
 /// Returns the objects without which the Pods of a workload do not start.
 fn needs(workload: &Object) -> BTreeSet<Need> {
-    let mut needed = BTreeSet::new();
+    references(workload).into_iter().filter(|(_, is_optional)| !is_optional).map(|(need, _)| need).collect()
+}
+
+/// Returns the objects that the Pods of a workload use, each with whether it is optional.
+fn references(workload: &Object) -> BTreeSet<(Need, bool)> {
+    let mut used = BTreeSet::new();
     let spec = pod_spec(&workload.id);
     for (path, name) in workload.fields.iter().filter(|(path, _)| spec.is_some_and(|spec| is_within(path, spec))) {
         let Some((_, kind)) = REFERENCES.iter().find(|(end, _)| path.ends_with(end)) else { continue };
@@ -152,12 +157,13 @@ fn needs(workload: &Object) -> BTreeSet<Need> {
                 && field.ends_with(".metadata.name")
                 && is_within(path, &format!(".spec.template.spec.volumes.{}", text(volume)))
         });
-        if sibling("optional") != Some(&Value::Bool(true)) && !is_replaced {
+        if !is_replaced {
             let object = json!({"kind": kind, "metadata": {"namespace": workload.id.namespace, "name": name}});
-            needed.insert((Id::of(&object), sibling("key").map(|key| text(key).to_owned())));
+            let need = (Id::of(&object), sibling("key").map(|key| text(key).to_owned()));
+            used.insert((need, sibling("optional") == Some(&Value::Bool(true))));
         }
     }
-    needed
+    used
 }
 
 /// Returns whether the operator leaves a missing object to others: a custom resource or an annotation has its name, as

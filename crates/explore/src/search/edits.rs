@@ -271,7 +271,15 @@ impl History<'_> {
         if !case.candidate.is_switch || case.is_guess() {
             return Ok(());
         }
-        for id in shortcoming::silently_stopped(course, case.candidate.edit.as_ref().is_some_and(Edit::enables)) {
+        let (fresh, has_failed) = (self.fresh_state(actions)?, self.fails_silently_when_new(actions)?);
+        let fails_when_new = |id: &Id| match &fresh {
+            Some(fresh) => shortcoming::is_silently_unready(fresh, id),
+            None => {
+                has_failed && case.candidate.edit.as_ref().is_some_and(|it| it.kind == id.kind && it.name == id.name)
+            }
+        };
+        let enables = case.candidate.edit.as_ref().is_some_and(Edit::enables);
+        for id in shortcoming::silently_stopped(course, enables, fails_when_new) {
             let error = last_error(run, &id.name).map(|error| format!(" ({error})")).unwrap_or_default();
             let message = format!(
                 "the operator no longer reconciles {id} after `{action}`{error}, and reports no problem in its status; \
@@ -280,7 +288,7 @@ impl History<'_> {
             self.search.doubt(Some(Limit::NeverReady), message);
         }
         // In the edited cluster, a rollout keeps the earlier Pods ready.
-        let Some(fresh) = self.fresh_state(actions)? else { return Ok(()) };
+        let Some(fresh) = fresh else { return Ok(()) };
         let mut resources =
             fresh.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && action.declares(&it.id));
         if resources.all(|resource| evidence::is_ready(resource)) {

@@ -247,6 +247,12 @@ impl<'a> History<'a> {
         Ok(state)
     }
 
+    /// Returns whether the operator has not finished its work in a new cluster, without an exit or a rejected request.
+    pub fn fails_silently_when_new(&self, actions: &[Action]) -> Result<bool, Error> {
+        let failure = self.sample(actions, 0)?.failure;
+        Ok(failure.is_some_and(|failure| failure.symptoms.is_empty() && failure.unresolved.is_empty()))
+    }
+
     /// Returns a run's differences right after each removal. Without a new cluster, any object may be an extra one.
     fn after_removals(&self, actions: &[Action], run: &Recording, samples: usize) -> Result<Vec<Vec<Symptom>>, Error> {
         let differences = |step: usize| {

@@ -36,11 +36,13 @@ impl History<'_> {
     /// Records a doubt for each random checksum that stays although an input of its Pods changes. Such a checksum
     /// differs in every cluster, so only its own history can show its state.
     fn doubt_checksums(&self, before: &Checkpoint, after: &Checkpoint, steps: &str) {
-        let random = reference::guide(&self.given.runs.read(), None).baseline.masked();
-        for (workload, input) in kept_templates(before, after) {
-            let checksums = random.iter().filter(|(name, _)| name.stands_for(workload));
-            let mut checksums = checksums.filter_map(|(_, field)| field.as_deref());
-            if let Some(field) = checksums.find(|field| is_within(field, "spec.template.metadata")) {
+        let kept = kept_templates(before, after);
+        if kept.is_empty() {
+            return;
+        }
+        let checksums = reference::guide(&self.given.runs.read(), None).baseline.checksums();
+        for (workload, input) in kept {
+            if let Some((_, field)) = checksums.iter().find(|(name, _)| name.stands_for(workload)) {
                 let message = format!(
                     "{input} changes after `{steps}`, but the random {field} of {workload} does not, so its Pods may \
                     keep the previous data; --ignore that field if it is no checksum of them"

@@ -343,6 +343,18 @@ impl Baseline {
         (0..self.runs[0].len()).flat_map(|step| Links::learn(&self.generated().views(step)).unverified()).collect()
     }
 
+    /// Returns the random fields of Pod templates that may be checksums: any in the metadata, and the digests elsewhere.
+    pub fn checksums(&self) -> BTreeSet<(Id, String)> {
+        let masked = self.masked().into_iter().filter_map(|(id, field)| Some((id, field?)));
+        let mut checksums = BTreeSet::from_iter(masked.filter(|(_, field)| is_within(field, "spec.template.metadata")));
+        for step in 0..self.runs[0].len() {
+            let parts = Variation(&self.generated().views(step)).parts();
+            let digests = parts.iter().filter(|part| part.is_digest() && is_within(part.path, Object::TEMPLATE));
+            checksums.extend(digests.map(|part| (part.id.clone(), shown(part.path))));
+        }
+        checksums
+    }
+
     /// Returns the fields in which the references have generated data.
     pub fn data_fields(&self) -> DataFields<'_> {
         DataFields::learn(&self.generated())

@@ -74,8 +74,8 @@ impl<'a> Links<'a> {
         symptoms
     }
 
-    /// Returns the digests that may stand for a password, but that no known relation verifies. One in the variables of a
-    /// Pod usually only restarts it.
+    /// Returns the digests that may stand for a password, but that no known relation verifies. One in a Pod template
+    /// usually only restarts the Pods, and is checked as a checksum.
     pub fn unverified(&self) -> BTreeSet<(Id, String)> {
         let is_verified = |part: &Part<'_>| {
             let mut links = self.links.iter().filter(|(.., relation, _)| *relation != Relation::Quote);
