@@ -90,11 +90,10 @@ impl Finding {
         self.run.skipped_update(self.replay.scenario.steps.len(), symptom)
     }
 
-    /// Removes some passwords from its texts and files. Also removes the values of the run's Secrets from its trace and
+    /// Removes some passwords from its texts and files. Also removes the values of Secrets from its trace and
     /// its log, where other objects may have copied them.
-    pub(crate) fn mask(&mut self, passwords: &Passwords) -> io::Result<()> {
-        let secrets = &self.run.secrets;
-        self.also_if.iter_mut().for_each(|clause| *clause = mask_paths(secrets, clause));
+    pub(crate) fn mask(&mut self, passwords: &Passwords, secrets: &Redactor) -> io::Result<()> {
+        self.also_if.iter_mut().chain(&mut self.history).for_each(|text| *text = mask_paths(secrets, text));
         let sentences = [&mut self.summary].into_iter().chain(&mut self.history).chain(&mut self.also_if);
         let texts = sentences.chain(&mut self.ignore).chain(self.symptoms.iter_mut().flat_map(Symptom::texts_mut));
         texts.for_each(|text| *text = passwords.mask(text));

@@ -59,6 +59,8 @@ pub(crate) struct Runner<'a> {
     pub meter: Meter,
     /// The passwords in the names of any run's objects. The search needs those names, so only its result is masked.
     pub passwords: Mutex<Passwords>,
+    /// The values of any run's Secrets. A run can print one that it has failed to store.
+    pub secrets: Mutex<Redactor>,
 }
 
 /// The prediction from earlier runs. With it, a step ends as soon as the expected state is reached.
@@ -211,6 +213,7 @@ impl Runner<'_> {
             let unresolved = state.rejections.unresolved(self.rules.strictness);
             let is_declared = |id: &Id| self.setup.iter().chain(actions).any(|action| action.declares(id));
             self.passwords.lock().0.extend(state.journal.passwords_in_names(&run.activities, is_declared).0);
+            self.secrets.lock().include(&state.journal.secrets);
             let mut history = state.journal.history();
             history.iter_mut().for_each(|line| line.text = mask_paths(&state.journal.secrets, &line.text));
             Ok(Recording {

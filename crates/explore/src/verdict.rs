@@ -3,6 +3,7 @@
 use crate::evidence::Evidence;
 use crate::state::Passwords;
 use crate::{Checks, Report};
+use confidential::Redactor;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, io, mem};
@@ -106,7 +107,7 @@ impl Outcome {
     }
 
     /// Removes some passwords from every text, and the values of Secrets from the files of the findings.
-    pub(crate) fn mask(&mut self, passwords: &Passwords) -> io::Result<()> {
+    pub(crate) fn mask(&mut self, passwords: &Passwords, secrets: &Redactor) -> io::Result<()> {
         let report = &mut self.report;
         for texts in [&mut self.hints, &mut report.warnings, &mut report.masked] {
             *texts = texts.iter().map(|text| passwords.mask(text)).collect();
@@ -114,7 +115,7 @@ impl Outcome {
         report.inapplicable.iter_mut().for_each(|text| *text = passwords.mask(text));
         let doubts = mem::take(&mut self.doubts).into_iter();
         self.doubts = doubts.map(|doubt| Doubt { message: passwords.mask(&doubt.message), ..doubt }).collect();
-        report.findings.iter_mut().try_for_each(|finding| finding.mask(passwords))
+        report.findings.iter_mut().try_for_each(|finding| finding.mask(passwords, secrets))
     }
 
     /// Records a doubt, which is also a warning. An accepted one is only a warning.

@@ -187,6 +187,7 @@ fn prepare<'a>(
         runs: AtomicUsize::new(0),
         meter: Meter::default(),
         passwords: Mutex::default(),
+        secrets: Mutex::default(),
     };
     let jobs = AtomicUsize::new(options.jobs);
     let further_samples =
@@ -291,7 +292,7 @@ impl Search<'_> {
         if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
             outcome.doubt(doubt, &self.checks.accept);
         }
-        outcome.mask(&self.runner.passwords.into_inner())?;
+        outcome.mask(&self.runner.passwords.into_inner(), &self.runner.secrets.into_inner())?;
         Ok(outcome)
     }
 
