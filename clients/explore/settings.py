@@ -27,6 +27,7 @@ FIXED_TOKEN = "Xk93mQ7zLp"
 PLAIN_PASSWORD = "swordfish"
 
 reconciled: dict[str, int] = {}
+is_adopted: dict[str, bool] = {}
 
 
 def find(path: str) -> Json:
@@ -54,6 +55,16 @@ def reconcile(database: Json) -> None:
         database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
         send("PUT", f"{DATABASES}/{name}", database)
         return
+    if "cannot-adopt" in BUGS and is_adopted.setdefault(name, bool(find(f"{CONFIG_MAPS}/{name}"))):
+        if "complains" in BUGS:
+            print(f'ERROR Reconciler error {{"name": "{name}", "error": "exists"}}\n' * 4, flush=True)
+        else:
+            send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
+        return
+    if "skips-secret" in BUGS and not find(f"{CONFIG_MAPS}/marker"):
+        print("storing", FIXED_TOKEN, flush=True)
+        send("POST", CONFIG_MAPS, {"metadata": {"name": "marker"}})
+        send("POST", SECRETS, {"metadata": {"name": "token"}, "stringData": {"token": FIXED_TOKEN}})
     if "exits-on-switch" in BUGS and any(value is True for value in database["spec"].values()):
         raise SystemExit(3)
     if "panics" in BUGS and database["spec"]["replicas"] > 1:

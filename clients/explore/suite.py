@@ -955,6 +955,20 @@ def test_an_upgrade_needs_an_earlier_version_that_works(work: Path) -> None:
         expect(result.stderr, "the earlier version did not work", cause)
 
 
+def test_an_operator_that_keeps_failing_after_an_upgrade_or_a_restart_is_no_result(work: Path) -> None:
+    for fault, bugs, cause in [("upgrade", "", "rejected `create configmaps`"), ("restart", "complains", "Reconciler error")]:
+        replay = {"stanchionReplay": 2, "scenario": {"operator": f"./settings.py cannot-adopt {bugs}", "steps": ["small.yaml"]}}
+        replay |= {"checks": {"upgradeFrom": "./settings.py"}, "perturbation": {"step": 1, "fault": {"type": fault}}}
+        (work / "replay").write_text(json.dumps(replay))
+        expect(explore(work, 2, f"--replay={work}/replay").stderr, cause, "if the operator")
+
+
+def test_the_value_of_a_missing_secret_is_masked(work: Path) -> None:
+    crash = {"type": "crash", "write": {"verb": "create", "resource": "configmaps", "nth": 1}}
+    expect(inject(work, 1, "skips-secret", crash), "Secret default/token is missing")
+    expect(next(work.glob("*.log")).read_text(), "storing ***")
+
+
 def test_a_timer_is_noticed_within_the_patience(work: Path) -> None:
     expect(derive(work, 2, "timer", None, "--patience=9s"), "the operator changed ConfigMap default/db after `small.yaml` had settled")
     expect(derive(work, 1, "sweeps-late", {"type": "restart"}, "--patience=5s"), "Secret default/db is deleted")

@@ -332,12 +332,36 @@ impl Search<'_> {
             let baseline = reference::guide(&reference.runs.read(), None).baseline;
             self.note_losses(&periods, &baseline, &format!("if {perturbation}"));
             self.note_earlier_version(reference, run, perturbation.step);
+            self.note_missing_references(run);
+        }
+        // The errors after any other fault can be its passing effect, and the log does not show their end.
+        if matches!(perturbation.fault, Fault::Upgrade {} | Fault::Restart {}) {
+            self.note_lasting_failures(reference, run, perturbation);
         }
         let mut hinted = self.hinted.lock();
         for difference in &run.hints {
             if !hinted.iter().any(|known| known.is_same_harm(difference)) {
                 hinted.push(difference.clone());
                 self.outcome.lock().hints.insert(format!("this may be intended: {difference} if {perturbation}"));
+            }
+        }
+    }
+
+    /// Records a doubt if the operator keeps failing only after a fault. The state can be right although it has stopped.
+    fn note_lasting_failures(&self, reference: &Reference, run: &Recording, perturbation: &Perturbation) {
+        let runs = reference.runs.read();
+        let of = |course| shortcoming::of(course, &self.runner.rules);
+        let undisturbed = runs.iter().flat_map(|run| (0..run.checkpoints.len()).filter_map(|step| run.until(step)));
+        let known = BTreeSet::from_iter(undisturbed.chain(run.until(perturbation.step)).flat_map(of));
+        for shortcoming in of(run.course()).difference(&known) {
+            let limit = match shortcoming {
+                Shortcoming::Rejected(_) => Limit::Rejected,
+                Shortcoming::Failing { awaits_pods: false, .. } => Limit::NeverReady,
+                _ => continue,
+            };
+            let start = format!("{shortcoming} if ");
+            if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
+                self.doubt(Some(limit), format!("{start}{perturbation}"));
             }
         }
     }
