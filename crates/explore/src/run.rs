@@ -576,6 +576,7 @@ impl Run<'_> {
         state.rejections.end_step();
         state.activity.unresolved = state.rejections.unresolved(self.runner.rules.strictness);
         state.activity.failing = self.log_watch.failing();
+        state.activity.failed = self.log_watch.failed();
         state.activity.rest = self.clock.quiet;
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));

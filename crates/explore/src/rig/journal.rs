@@ -159,6 +159,8 @@ pub(crate) struct Activity {
     pub unresolved: BTreeSet<Rejection>,
     /// The names of the resources whose reconciliation kept failing when the step ended.
     pub failing: BTreeSet<String>,
+    /// Those whose reconciliation has failed at least once since the last change of the step.
+    pub failed: BTreeSet<String>,
     /// How long the last state of the step has lasted.
     pub rest: Duration,
     /// The revision of a state that has changed again although it had lasted for `--settle`.

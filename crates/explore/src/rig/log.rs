@@ -65,6 +65,11 @@ impl LogWatch {
         self.failures.clear();
     }
 
+    /// Returns the names of the resources whose reconciliation has failed at least once since the last change.
+    pub fn failed(&self) -> BTreeSet<String> {
+        self.failures.keys().cloned().collect()
+    }
+
     /// Returns the names of the resources whose reconciliation keeps failing.
     pub fn failing(&self) -> BTreeSet<String> {
         self.failures.iter().filter(|(_, count)| **count >= RETRIES).map(|(name, _)| name.clone()).collect()
@@ -93,7 +98,7 @@ mod tests {
         ] {
             let mut watch = LogWatch::default();
             (1..RETRIES).for_each(|_| watch.read(line));
-            assert!(watch.failing().is_empty());
+            assert!(watch.failing().is_empty() && watch.failed().contains("a"));
             watch.read(line);
             assert_eq!(Vec::from_iter(watch.failing()), ["a"], "{line}");
             watch.note_change();

@@ -353,10 +353,12 @@ impl Search<'_> {
         let of = |course| shortcoming::of(course, &self.runner.rules);
         let undisturbed = runs.iter().flat_map(|run| (0..run.checkpoints.len()).filter_map(|step| run.until(step)));
         let known = BTreeSet::from_iter(undisturbed.chain(run.until(perturbation.step)).flat_map(of));
+        // A failure that recurs slowly can reach the threshold only in the longer wait after a fault.
+        let fails_anyway = |name: &str| runs.iter().flat_map(|run| &run.activities).any(|it| it.failed.contains(name));
         for shortcoming in of(run.course()).difference(&known) {
             let limit = match shortcoming {
                 Shortcoming::Rejected(_) => Limit::Rejected,
-                Shortcoming::Failing { awaits_pods: false, .. } => Limit::NeverReady,
+                Shortcoming::Failing { name, awaits_pods: false } if !fails_anyway(name) => Limit::NeverReady,
                 _ => continue,
             };
             let start = format!("{shortcoming} if ");
