@@ -214,7 +214,8 @@ def reconcile(database: Json) -> None:
         status = {"conditions": [{"type": "Synced", "status": str(is_valid)}]}
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": status}, tolerated=409)
     if "fails-in-company" in BUGS:
-        is_last = json.load(send("GET", DATABASES))["items"][-1]["metadata"]["name"] == name
+        # The last Database may have been deleted since it was listed.
+        is_last = all(other["metadata"]["name"] <= name for other in json.load(send("GET", DATABASES))["items"])
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": is_last}}, tolerated=409)
     if "reports-peers" in BUGS:
         conditions = [{"type": "Ready", "status": "True"}, {"type": "PeersReady", "status": str(data["replicas"] == "2")}]
