@@ -259,10 +259,14 @@ impl Search<'_> {
     /// Records a doubt about each loss of data in the last of some periods, with the first circumstance in which it occurs.
     fn note_losses(&self, periods: &[Period<'_>], baseline: &Baseline, circumstance: &str) {
         for loss in custody::losses(periods, baseline) {
-            let start = format!("data may be lost: {loss} ");
-            if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
-                self.doubt(Some(Limit::Destructive), start + circumstance);
-            }
+            self.doubt_once(Limit::Destructive, &format!("data may be lost: {loss} "), circumstance);
+        }
+    }
+
+    /// Records a doubt, unless one with the same start is known from another circumstance.
+    fn doubt_once(&self, limit: Limit, start: &str, circumstance: &str) {
+        if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(start)) {
+            self.doubt(Some(limit), format!("{start}{circumstance}"));
         }
     }
 
@@ -361,10 +365,7 @@ impl Search<'_> {
                 Shortcoming::Failing { name, awaits_pods: false } if !fails_anyway(name) => Limit::NeverReady,
                 _ => continue,
             };
-            let start = format!("{shortcoming} if ");
-            if !self.outcome.lock().report.warnings.iter().any(|known| known.starts_with(&start)) {
-                self.doubt(Some(limit), format!("{start}{perturbation}"));
-            }
+            self.doubt_once(limit, &format!("{shortcoming} if "), &perturbation.to_string());
         }
     }
 
