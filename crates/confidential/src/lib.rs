@@ -9,6 +9,7 @@
 //! This crate is internal, and performs no I/O.
 
 mod fields;
+mod fragments;
 mod redact;
 mod resources;
 mod seal;

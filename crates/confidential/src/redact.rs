@@ -10,6 +10,7 @@ use data_encoding::{HEXLOWER, HEXUPPER};
 use object::{Value, json};
 
 use crate::fields::is_secret;
+use crate::fragments::Fragments;
 use crate::mentions_secret;
 
 const MASK: &str = "***";
@@ -24,6 +25,7 @@ const KEY_LENGTHS: RangeInclusive<usize> = SHORTEST..=512;
 #[derive(Clone, Debug, Default)]
 pub struct Redactor {
     values: BTreeSet<String>,
+    fragments: Fragments,
     has_read_secret: bool,
 }
 
@@ -65,10 +67,24 @@ impl Redactor {
         });
     }
 
+    /// Notes a value of which even a part is confidential. [`Redactor::without_fragments`] removes those parts.
+    #[doc(hidden)]
+    pub fn note_password(&mut self, password: &str) {
+        self.insert(password);
+        self.fragments.note(password);
+    }
+
+    /// Returns a text without the parts of the noted passwords, which can span lines.
+    #[doc(hidden)]
+    pub fn without_fragments(&self, text: &str) -> String {
+        self.fragments.replace(text, MASK)
+    }
+
     /// Notes the values that another operation has read.
     #[doc(hidden)]
     pub fn include(&mut self, other: &Redactor) {
         self.values.extend(other.values.iter().cloned());
+        self.fragments.include(&other.fragments);
         self.has_read_secret |= other.has_read_secret;
     }
 
