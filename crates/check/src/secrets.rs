@@ -15,7 +15,7 @@ use confidential::Redactor;
 use object::{Value, map, yaml};
 use std::collections::HashSet;
 use std::ops::Range;
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 
 pub(crate) const MASK: &str = "(masked)";
 /// The mask of a [`Redactor`].
@@ -38,7 +38,7 @@ const SHORTENED_LENGTH: usize = 7;
 /// The plain values of a repository's Secrets. Variables and Helm values can copy them to other objects.
 pub(crate) struct Secrets {
     values: HashSet<String>,
-    /// The values that are shorter than a run, or that are words of the vocabulary.
+    /// The values that are shorter than a run, that are words of the vocabulary, or that a field's path can have.
     words: HashSet<String>,
     /// The keys that may be misplaced values.
     keys: HashSet<String>,
@@ -62,6 +62,7 @@ impl Secrets {
     pub fn of<'a>(manifests: impl Iterator<Item = &'a Manifest>, others: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut values = HashSet::new();
         let mut keys = HashSet::new();
+        let mut headings = HashSet::new();
         let manifests = Vec::from_iter(manifests);
         // A Secret can be at any depth of an object. The schema in a CRD only describes one.
         let skips = |_: &str, part: &Value| !matches!(part, Value::Object(_) | Value::Array(_)) || is_crd(part);
@@ -85,6 +86,9 @@ impl Secrets {
                 let nested = yaml::parse(text.as_bytes()).unwrap_or_default();
                 own.extend(field::leaves("", &nested).into_iter().filter_map(|(_, leaf)| scalar_text(leaf)));
                 own.push(text.lines().map(str::trim).collect());
+                // In an embedded file, such a line is a key. A message has the same text after the path of a field.
+                let lines = text.lines().map(str::trim).filter(|line| *line != text.trim());
+                headings.extend(lines.filter(|line| line.ends_with(':')).map(str::to_owned));
                 // A parser quotes the value `*name` as an unknown anchor.
                 own.extend(text.lines().map(|line| line.trim().trim_start_matches('*').to_owned()));
             }
@@ -101,7 +105,11 @@ impl Secrets {
         values
             .retain(|value| value.len() >= MIN_WORD_LENGTH && !is_placeholder(value) && value.parse::<bool>().is_err());
         let vocabulary = if values.is_empty() { HashSet::new() } else { vocabulary(&manifests) };
-        let is_word = |value: &String| value.as_bytes().windows(MIN_VALUE_LENGTH).all(|run| has(&vocabulary, run));
+        let is_word = |value: &String| {
+            value.as_bytes().windows(MIN_VALUE_LENGTH).all(|run| has(&vocabulary, run))
+                || headings.contains(value)
+                || is_in_field_name(value)
+        };
         let short = values.extract_if(is_word);
         let words = short.flat_map(|word| [escape(&word), STANDARD.encode(&word), word]).collect();
         let expressions = values.iter().flat_map(|value| value.split("${").skip(1));
@@ -367,6 +375,13 @@ fn vocabulary(manifests: &[&Manifest]) -> HashSet<Run> {
     names.into_iter().flat_map(runs).filter_map(fold).collect()
 }
 
+/// Returns whether a text is a part of the name of a built-in kind's field.
+fn is_in_field_name(text: &str) -> bool {
+    static NAMES: LazyLock<HashSet<&str>> =
+        LazyLock::new(|| kinds::definitions().iter().flat_map(|it| &it.fields).map(|field| field.name).collect());
+    text.bytes().all(|byte| byte.is_ascii_alphabetic()) && NAMES.iter().any(|name| name.contains(text))
+}
+
 /// Variables and templates can change the case of a value.
 fn fold(run: &[u8]) -> Option<Run> {
     Some(Run::try_from(run).ok()?.map(|byte| byte.to_ascii_lowercase()))
@@ -597,6 +612,23 @@ mod tests {
             (r#"Invalid value: "my-secret-1""#, Some("my-secret-1")),
             ("spec.hard[myswordfish]", Some("swordfish")),
             ("the chart is not in the cache", None),
+        ] {
+            expect_masked(&secrets, message, hidden);
+        }
+    }
+
+    #[test]
+    fn an_embedded_file_does_not_hide_the_path_of_a_field() {
+        let secrets =
+            secrets(r#"file: "selector:\n  receivers:\n    label: container\n    pw: swordfish", pin: 'hunter:'"#);
+        for (message, hidden) in [
+            ("spec.selector: Required value", None),
+            ("spec.receivers: Required value", None),
+            ("spec.containers[0].image: Required value", None),
+            (r#"Invalid value: "receivers:""#, Some("receivers:")),
+            (r#"Invalid value: "container""#, Some("container")),
+            ("spec.swordfish: Required value", Some("swordfish")),
+            ("spec.hunter: Required value", Some("hunter:")),
         ] {
             expect_masked(&secrets, message, hidden);
         }
