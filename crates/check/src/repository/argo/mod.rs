@@ -100,6 +100,7 @@ pub(super) fn targets(
             ["path", "chart"].iter().all(|key| given(value, &[key]).is_none()) && value.get("ref").is_some();
         let is_validated = context.follows_all() && !application.is_open && !field.starts_with("sourceHydrator");
         let is_refused = is_validated && source.is_refused(field == "source", build);
+        build.uses_repository |= is_refused && given(value, &["path"]).is_some();
         let target = if is_refused { None } else { source.target(build) };
         let is_known = match &target {
             Some(Target::Release(release)) => !release.lacks_values(),
