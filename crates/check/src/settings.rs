@@ -35,6 +35,13 @@ pub struct Settings {
     pub path_prefixes: Vec<String>,
 }
 
+impl Settings {
+    /// Returns whether the checks apply that released command lines lack: in a review, or with `--semantics 0.5`.
+    pub(crate) fn is_thorough(&self) -> bool {
+        self.reviews || self.semantics >= Semantics::V0_5
+    }
+}
+
 /// The server's flags of the same names, as they are written.
 #[derive(Clone, Debug, Default)]
 pub struct Network {

@@ -112,6 +112,11 @@ impl Deployer {
         }
     }
 
+    /// Returns whether it merges an object with one that something else has created. Helm and a replacement do not.
+    pub fn merges(&self, manifest: &Manifest) -> bool {
+        self.tool != Tool::Helm && self.request(manifest).method != Method::Replace
+    }
+
     /// Returns whether it drops the unknown fields of an object before it sends it. Flux converts the kinds of
     /// client-go, except roles, to their Go types (`ssa/normalize` in fluxcd/pkg).
     pub fn drops_unknown_fields(&self, object: &Value) -> bool {

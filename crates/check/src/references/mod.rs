@@ -103,17 +103,15 @@ fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
     deployer.extent != Extent::Whole && target.map_or(deployer.extent == Extent::Failed, |target| target == namespace)
 }
 
-/// Returns whether another deployer of the cluster applies an object too, or may do so: its objects are unknown, and Helm
-/// starts the names of objects with that of their release. The cluster's installer is such a deployer in `kube-system`.
-pub(crate) fn may_be_shared(entry: &Entry, revision: Revision) -> bool {
-    let own @ [_, namespace, own_name] = name(entry.manifest);
+/// Returns whether an object may be among the unknown ones of another deployer of the cluster. Helm starts the names of
+/// objects with that of their release.
+pub(crate) fn may_be_rendered_by_other(entry: &Entry, revision: Revision) -> bool {
+    let [_, namespace, own_name] = name(entry.manifest);
     let is_other = |other: &Deployer| other.site.may_overlap(&entry.deployer.site) && other.name != entry.deployer.name;
     let may_create = |other: &Deployer| {
         other.tool != Tool::User && may_create_in(other, namespace) && own_name.starts_with(other.object.name())
     };
-    namespace == "kube-system"
-        || revision.deployers.iter().any(|other| is_other(other) && may_create(other))
-        || revision.entries.iter().any(|other| is_other(other.deployer) && name(other.manifest) == own)
+    revision.deployers.iter().any(|other| is_other(other) && may_create(other))
 }
 
 /// The objects of one site.

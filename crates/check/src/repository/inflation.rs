@@ -48,7 +48,7 @@ impl Inflation {
             build.unknown_field(&field, |severity, message| self.entry.place.finding(severity, message));
         }
         if let Some((field, demand)) = understood::malformed_fields_at("Inflation", "", entry).first() {
-            owner.fail(field, &format!("kustomize fails, because {field} must be {demand}"), build);
+            owner.fail(field, &format!("kustomize fails, because {field} {demand}"), build);
             return None;
         }
         let local = [self.home.join(format!("{name}-{version}")).join(name), self.home.join(name)];

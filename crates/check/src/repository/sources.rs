@@ -214,7 +214,7 @@ impl<'a> Declared<'a> {
                 for application in argo::generate(context, manifest, revisions, &mut declared.build) {
                     let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
                     generated.read_application(context, files, manifest, &application);
-                    generated.check_fields(context, manifest, "spec.template.", &[]);
+                    generated.check_fields(manifest, "spec.template.", &[]);
                     declared.generated.push(generated);
                 }
             }
@@ -246,16 +246,16 @@ impl<'a> Declared<'a> {
             declared.build.opaque(Opaque::Source, Vec::new());
         }
         if flux::is_flux(manifest) {
-            declared.check_fields(context, manifest, "", &flux::sources_of(manifest, references));
+            declared.check_fields(manifest, "", &flux::sources_of(manifest, references));
         } else if tool != Tool::Helm {
-            declared.check_fields(context, manifest, "", &[]);
+            declared.check_fields(manifest, "", &[]);
         }
         declared
     }
 
-    /// Makes the deployer unknown if it or one of its sources sets a field that is not modelled, and reports the fields
-    /// of a wrong type. `prefix` is the path of the deploying object within `manifest`.
-    fn check_fields(&mut self, context: &Context<'_>, manifest: &Manifest, prefix: &str, sources: &[&Manifest]) {
+    /// Makes the deployer unknown if it or one of its sources sets a field that is not modelled. `prefix` is the
+    /// path of the deploying object within `manifest`.
+    fn check_fields(&mut self, manifest: &Manifest, prefix: &str, sources: &[&Manifest]) {
         let own = (manifest, prefix, &*self.deployer.object);
         for (manifest, prefix, object) in sources.iter().map(|source| (*source, "", &source.value)).chain([own]) {
             for field in understood::other_fields(type_of(object).2, object) {
@@ -263,14 +263,6 @@ impl<'a> Declared<'a> {
                 self.build
                     .unknown_field(&field, |severity, text| manifest.finding(Diagnostic::new(severity, &field, text)));
                 self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::UnknownField));
-            }
-            if !context.follows_all() {
-                continue;
-            }
-            for (field, demand) in understood::malformed_fields(type_of(object).2, object) {
-                let field = format!("{prefix}{field}");
-                let diagnostic = Diagnostic::new(Severity::Warning, &field, format!("{field} must be {demand}"));
-                self.build.findings.push(manifest.finding(diagnostic));
             }
         }
     }

@@ -5,6 +5,8 @@
 
 use super::fields::{entries, list, spec_of};
 use crate::field;
+use crate::finding::{Diagnostic, Severity};
+use crate::input::type_of;
 use crate::unknown::has_placeholder;
 use object::Value;
 
@@ -18,12 +20,15 @@ const TEXT: &str = "Text";
 const FLAG: &str = "Flag";
 const ITEMS: &str = "Items";
 const SPAN: &str = "Span";
+const COUNT: &str = "Count";
+/// The type of a required field that is absent.
+const ABSENT: &str = "Absent";
 
 /// The fields of each type. A kind stands for its `spec`, and a type can have several rows. With `field:Type`, the value
-/// or each of its items is looked up in turn. Any other field can have any content.
+/// is looked up in turn, and with `field:[Type]` each of its items. Any other field can have any content.
 const FIELDS: &[(&str, &str)] = &[
     // Argo CD: pkg/apis/application/v1alpha1.
-    ("Application", "source:Source sources:Source sourceHydrator:Hydrator destination:Destination"),
+    ("Application", "source:Source sources:[Source] sourceHydrator:Hydrator destination:Destination"),
     ("Application", "syncPolicy:SyncPolicy project:Live ignoreDifferences:Hold info revisionHistoryLimit"),
     ("Destination", "name:Text namespace:Text server:Text"),
     ("SyncPolicy", "automated:Automated syncOptions:Items retry managedNamespaceMetadata:Metadata"),
@@ -41,7 +46,8 @@ const FIELDS: &[(&str, &str)] = &[
     ("Kustomize", "commonAnnotations forceCommonAnnotations:Flag commonAnnotationsEnvsubst:Flag"),
     ("Directory", "recurse:Flag include:Text exclude:Text jsonnet"),
     // Each generated Application is looked up by itself, which covers the templates.
-    ("ApplicationSet", "generators:Generator template templatePatch goTemplate goTemplateOptions applyNestedSelectors"),
+    ("ApplicationSet", "generators:[Generator] template templatePatch:Text goTemplate:Flag goTemplateOptions:Items"),
+    ("ApplicationSet", "applyNestedSelectors:Flag"),
     ("ApplicationSet", "syncPolicy:SetPolicy strategy preservedFields:Hold ignoreApplicationDifferences:Hold"),
     ("SetPolicy", "applicationsSync:Hold preserveResourcesOnDeletion"),
     ("Generator", "list:List clusters:Clusters git:Git matrix:Matrix merge:Merge selector"),
@@ -49,53 +55,77 @@ const FIELDS: &[(&str, &str)] = &[
     ("Generator", "clusterDecisionResource plugin pullRequest scmProvider"),
     ("List", "elements elementsYaml template"),
     ("Clusters", "selector values template"),
-    ("Git", "repoURL revision directories:GitPath files:GitPath pathParamPrefix values template requeueAfterSeconds"),
+    (
+        "Git",
+        "repoURL revision directories:[GitPath] files:[GitPath] pathParamPrefix values template requeueAfterSeconds",
+    ),
     ("GitPath", "path exclude"),
-    ("Matrix", "generators:Generator template"),
-    ("Merge", "generators:Generator mergeKeys template"),
+    ("Matrix", "generators:[Generator] template"),
+    ("Merge", "generators:[Generator] mergeKeys template"),
     // An entry of kustomize's `helmCharts`: api/types/helmchartargs.go.
     ("Inflation", "name:Text version:Text repo:Text releaseName:Text namespace:Text"),
     ("Inflation", "valuesFile:Text valuesInline valuesMerge:Text additionalValuesFiles:Items"),
     ("Inflation", "includeCRDs:Flag skipHooks:Flag skipTests:Flag apiVersions:Items debug:Flag"),
     // Flux: the api directories of kustomize-controller, helm-controller and source-controller.
-    ("Kustomization", "sourceRef path:Text prune:Flag deletionPolicy:Text force:Flag suspend:Hold"),
+    ("Kustomization", "sourceRef:SourceRef path:Text prune:Flag deletionPolicy:Text force:Flag suspend:Hold"),
     ("Kustomization", "kubeConfig:KubeConfig decryption:Live targetNamespace:Text namePrefix:Text nameSuffix:Text"),
     ("Kustomization", "patches:Items images:Items components:Items ignoreMissingComponents:Flag commonMetadata"),
-    ("Kustomization", "buildMetadata:Items postBuild:PostBuild dependsOn:Items serviceAccountName:Live ignore:Hold"),
+    ("Kustomization", "buildMetadata:Items postBuild:PostBuild dependsOn:[Dependency]"),
+    ("Kustomization", "serviceAccountName:Live ignore:Hold"),
     ("Kustomization", "interval:Span retryInterval:Span timeout:Span wait:Flag"),
     ("Kustomization", "healthChecks:Items healthCheckExprs:Items validation"),
+    ("SourceRef", "apiVersion:Text kind:Text name:Text namespace:Text"),
+    ("Dependency", "name:Text namespace:Text readyExpr:Text"),
     ("KubeConfig", "secretRef:Live"),
     ("PostBuild", "substitute substituteFrom:Items substituteStrategy"),
-    ("HelmRelease", "chart:ChartTemplate chartRef releaseName:Text targetNamespace:Text storageNamespace:Text"),
-    ("HelmRelease", "kubeConfig:KubeConfig values valuesFrom:ValuesFrom postRenderers:PostRenderer commonMetadata"),
-    ("HelmRelease", "suspend:Hold dependsOn:Items"),
+    ("HelmRelease", "chart:ChartTemplate chartRef:SourceRef releaseName:Text targetNamespace:Text"),
+    ("HelmRelease", "kubeConfig:KubeConfig values valuesFrom:[ValuesFrom] postRenderers:[PostRenderer]"),
+    ("HelmRelease", "storageNamespace:Text commonMetadata suspend:Hold dependsOn:[Dependency]"),
     ("HelmRelease", "install:Action upgrade:Action test rollback uninstall driftDetection serviceAccountName:Live"),
-    ("HelmRelease", "interval:Span timeout:Span maxHistory persistentClient waitStrategy healthCheckExprs"),
+    ("HelmRelease", "interval:Span timeout:Span maxHistory:Count persistentClient waitStrategy healthCheckExprs"),
     ("ChartTemplate", "metadata spec:HelmChart"),
     ("ValuesFrom", "kind name valuesKey targetPath optional literal"),
     ("PostRenderer", "kustomize:PostKustomize"),
     ("PostKustomize", "patches patchesStrategicMerge patchesJson6902 images"),
-    ("Action", "crds skipCRDs createNamespace serverSideApply force replace chartNameChangeStrategy disableHooks"),
+    ("Action", "crds:Text skipCRDs:Flag createNamespace:Flag serverSideApply force:Flag replace:Flag"),
+    ("Action", "chartNameChangeStrategy disableHooks:Flag"),
     ("Action", "disableSchemaValidation disableOpenAPIValidation disableTakeOwnership disableWait disableWaitForJobs"),
-    ("Action", "timeout strategy remediation cleanupOnFail"),
-    ("HelmChart", "chart:Text version:Text sourceRef valuesFile:Text valuesFiles:Items ignoreMissingValuesFiles:Flag"),
-    ("HelmChart", "interval reconcileStrategy suspend:Hold verify:Live accessFrom:Live"),
-    (
-        "GitRepository",
-        "url ref:GitRef ignore:Live include recurseSubmodules sparseCheckout interval timeout suspend:Hold",
-    ),
-    ("GitRepository", "verify:Live"),
+    ("Action", "timeout:Span strategy remediation:Remediation cleanupOnFail:Flag"),
+    ("Remediation", "retries:Count ignoreTestFailures:Flag remediateLastFailure:Flag strategy:Text"),
+    ("HelmChart", "chart:Text version:Text sourceRef:SourceRef"),
+    ("HelmChart", "valuesFile:Text valuesFiles:Items ignoreMissingValuesFiles:Flag"),
+    ("HelmChart", "interval:Span reconcileStrategy suspend:Hold verify:Live accessFrom:Live"),
+    ("GitRepository", "url:Text ref:GitRef ignore:Live include recurseSubmodules sparseCheckout"),
+    ("GitRepository", "interval:Span timeout:Span suspend:Hold verify:Live"),
     ("GitRepository", "provider:Live secretRef:Live proxySecretRef:Live serviceAccountName:Live accessFrom:Live"),
     ("GitRepository", "gitImplementation"),
-    ("GitRef", "branch commit name semver tag"),
-    ("OCIRepository", "url ref:OciRef ignore layerSelector interval timeout suspend:Hold verify:Live insecure"),
+    ("GitRef", "branch:Text commit:Text name:Text semver:Text tag:Text"),
+    ("OCIRepository", "url:Text ref:OciRef ignore layerSelector interval:Span timeout:Span"),
+    ("OCIRepository", "suspend:Hold verify:Live insecure"),
     ("OCIRepository", "provider:Live secretRef:Live certSecretRef:Live proxySecretRef:Live serviceAccountName:Live"),
-    ("OciRef", "digest semver tag"),
-    ("HelmRepository", "url type interval timeout suspend:Hold insecure"),
+    ("OciRef", "digest:Text semver:Text tag:Text"),
+    ("HelmRepository", "url:Text type:Text interval:Span timeout:Span suspend:Hold insecure"),
     ("HelmRepository", "provider:Live secretRef:Live certSecretRef:Live passCredentials accessFrom:Live"),
     ("Bucket", "bucketName endpoint region ignore:Live interval timeout suspend:Hold insecure"),
     ("Bucket", "provider:Live sts:Live secretRef:Live certSecretRef:Live proxySecretRef:Live serviceAccountName:Live"),
     ("Bucket", "accessFrom:Live"),
+];
+
+/// The fields of each type that every version of its CRD requires.
+const REQUIRED: &[(&str, &[&str])] = &[
+    ("Application", &["destination", "project"]),
+    ("ApplicationSet", &["generators", "template"]),
+    ("ChartTemplate", &["spec"]),
+    ("Dependency", &["name"]),
+    ("GitRepository", &["interval", "url"]),
+    ("HelmChart", &["chart", "sourceRef"]),
+    ("HelmRelease", &["interval"]),
+    ("HelmRepository", &["url"]),
+    ("Kustomization", &["interval", "prune", "sourceRef"]),
+    ("OCIRepository", &["interval", "url"]),
+    ("Source", &["repoURL"]),
+    ("SourceRef", &["kind", "name"]),
+    ("ValuesFrom", &["kind", "name"]),
 ];
 
 /// Returns the paths of the fields that are set in an object's `spec`, and that the table lacks. A kind without a row
@@ -110,22 +140,34 @@ pub(super) fn other_fields_at(type_name: &str, path: &str, value: &Value) -> Vec
     others.map(|leaf| leaf.path).collect()
 }
 
-/// Returns the path of each field in an object's `spec` that has a wrong type, and a description of the right one.
-pub(super) fn malformed_fields(kind: &str, object: &Value) -> Vec<(String, &'static str)> {
-    malformed_fields_at(kind, "spec", spec_of(object))
+/// Returns the errors that every version of the CRD reports for an object of Argo CD or Flux.
+pub(crate) fn rejections(object: &Value) -> Vec<Diagnostic> {
+    let (group, _, kind) = type_of(object);
+    if group != "argoproj.io" && !group.ends_with(".toolkit.fluxcd.io") {
+        return Vec::new();
+    }
+    let mut faults = malformed_fields_at(kind, "spec", spec_of(object));
+    if let Some(template) = object.at(&["spec", "template", "spec"]).filter(|_| kind == "ApplicationSet") {
+        faults.extend(malformed_fields_at("Application", "spec.template.spec", template));
+    }
+    let report = |(field, fault): (String, &str)| Diagnostic::new(Severity::Error, &field, format!("{field}: {fault}"));
+    faults.into_iter().map(report).collect()
 }
 
-/// Like [`malformed_fields`], for a value of any type that is at `path`.
+/// Returns the path and the fault of each field that is missing or has a wrong type, in a value that is at `path`.
 pub(super) fn malformed_fields_at(type_name: &str, path: &str, value: &Value) -> Vec<(String, &'static str)> {
     let demand = |leaf: &Leaf| match (leaf.type_name?, leaf.value) {
         (_, Value::String(text)) if has_placeholder(text) || text.contains("{{") => None,
         (TEXT, Value::String(_)) | (FLAG, Value::Bool(_)) | (ITEMS, Value::Array(_)) | ("" | LIVE | HOLD, _) => None,
         (SPAN, Value::String(text)) if is_span(text) => None,
-        (SPAN, _) => Some("a duration in ms, s, m or h, such as 1h30m"),
-        (TEXT, _) => Some("a string"),
-        (FLAG, _) => Some("true or false"),
-        (ITEMS, _) => Some("a list"),
-        _ => Some("a mapping"),
+        (COUNT, Value::Int(_) | Value::Float(_)) => None,
+        (ABSENT, _) => Some("Required value"),
+        (SPAN, _) => Some("must be a duration in ms, s, m or h, such as 1h30m"),
+        (TEXT, _) => Some("must be a string"),
+        (FLAG, _) => Some("must be true or false"),
+        (COUNT, _) => Some("must be an integer"),
+        (ITEMS, _) => Some("must be a list"),
+        _ => Some("must be a mapping"),
     };
     leaves(type_name, path, value).into_iter().filter_map(|leaf| demand(&leaf).map(|it| (leaf.path, it))).collect()
 }
@@ -165,24 +207,38 @@ struct Leaf<'a> {
 
 fn leaves<'a>(type_name: &str, path: &str, value: &'a Value) -> Vec<Leaf<'a>> {
     let mut found = Vec::new();
-    let mut pending = Vec::from_iter(fields_of(type_name).next().map(|_| (type_name, path.to_owned(), value)));
+    let has_fields = |type_name| fields_of(type_name).next().is_some();
+    let known = FIELDS.iter().find(|(name, _)| *name == type_name && !value.is_null());
+    let mut pending = Vec::from_iter(known.map(|(name, _)| (*name, path.to_owned(), value)));
     while let Some((type_name, path, value)) = pending.pop() {
-        let items = list(value, &[]).iter().enumerate();
-        pending.extend(items.map(|(index, item)| (type_name, format!("{path}[{index}]"), item)));
-        for (key, child) in entries(value, &[]).filter(|(_, child)| is_set(child)) {
-            let path = field::child(&path, key);
-            match fields_of(type_name).find(|(name, _)| *name == key).map(|(_, inner)| inner) {
-                Some(inner)
-                    if fields_of(inner).next().is_some() && matches!(child, Value::Object(_) | Value::Array(_)) =>
-                {
-                    pending.push((inner, path, child));
-                }
-                type_name => found.push(Leaf { path, type_name, value: child }),
+        match (item_type(type_name), value) {
+            (Some(inner), Value::Array(items)) => {
+                let items = items.iter().enumerate().filter(|(_, item)| !item.is_null());
+                pending.extend(items.map(|(index, item)| (inner, format!("{path}[{index}]"), item)));
             }
+            (Some(_), _) => found.push(Leaf { path, type_name: Some(ITEMS), value }),
+            (None, Value::Object(_)) if has_fields(type_name) => {
+                let required = REQUIRED.iter().filter(|(name, _)| *name == type_name).flat_map(|(_, keys)| *keys);
+                let absent = required.filter(|key| value.get(key).is_none_or(Value::is_null));
+                pending.extend(absent.map(|key| (ABSENT, field::child(&path, key), &Value::Null)));
+                for (key, value) in entries(value, &[]).filter(|(_, child)| is_set(child)) {
+                    let path = field::child(&path, key);
+                    match fields_of(type_name).find(|(name, _)| *name == key) {
+                        Some((_, inner)) => pending.push((inner, path, value)),
+                        None => found.push(Leaf { path, type_name: None, value }),
+                    }
+                }
+            }
+            (None, _) => found.push(Leaf { path, type_name: Some(type_name), value }),
         }
     }
     found.sort_by(|a, b| a.path.cmp(&b.path));
     found
+}
+
+/// Returns the type of the items of a list type.
+fn item_type(type_name: &str) -> Option<&str> {
+    type_name.strip_prefix('[')?.strip_suffix(']')
 }
 
 /// Returns the name of each field of a type, with the field's own type or an empty string.
@@ -209,8 +265,9 @@ mod tests {
     #[test]
     fn every_named_type_has_a_row() {
         for (_, inner) in FIELDS.iter().flat_map(|(name, _)| fields_of(name)) {
+            let inner = item_type(inner).unwrap_or(inner);
             assert!(
-                ["", LIVE, HOLD, TEXT, FLAG, ITEMS, SPAN].contains(&inner) || fields_of(inner).next().is_some(),
+                ["", LIVE, HOLD, TEXT, FLAG, ITEMS, SPAN, COUNT].contains(&inner) || fields_of(inner).next().is_some(),
                 "{inner}"
             );
         }

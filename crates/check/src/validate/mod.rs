@@ -17,6 +17,7 @@ use crate::inventory::{
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
+use crate::repository::understood;
 use crate::review::{self, Change, Edits, Effects, Renderings, Review, UpdateResult};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
@@ -27,7 +28,6 @@ use crate::{baseline, parallel, references, unknown};
 use alternatives::{Alternative, Reviewed, Variation};
 use object::Value;
 use object::internal::version::{self, Version};
-use runtime::internal::Semantics;
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -362,7 +362,7 @@ impl<'a> Check<'a> {
                 is_review: settings.reviews,
             };
             let mut diagnostics = runner(&job)?;
-            if settings.reviews || settings.semantics >= Semantics::V0_5 {
+            if settings.is_thorough() {
                 templates::admit(&job, &mut diagnostics, runner)?;
             }
             Ok(Vec::from_iter(diagnostics.into_iter().skip(variation.remaining.len())))
@@ -425,6 +425,10 @@ impl<'a> Check<'a> {
         for (position, (mut diagnostics, has_borrowed_crd)) in responses.entries.into_iter().enumerate() {
             let entry = entries[position];
             diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
+            let lacks_crd = |it: &Diagnostic| it.severity == Severity::Unchecked || it.cause == Cause::MissingKind;
+            if self.settings.is_thorough() && diagnostics.iter().any(lacks_crd) {
+                diagnostics.extend(understood::rejections(&entry.manifest.value));
+            }
             diagnostics.extend(requests::missing_namespace(&entry, &namespaced));
             diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
             let previous = change.and_then(|change| change.previous(position));

@@ -9,15 +9,9 @@ use crate::unknown::has_placeholder;
 use object::Value;
 use std::path::{Component, Path};
 
-const NO_URL: &str = "Argo CD needs the repoURL of each source";
-
 impl Source<'_> {
     /// Returns whether Argo CD refuses it, and records the reason. `is_alone` is false for an item of `sources`.
     pub(super) fn is_refused(&self, is_alone: bool, build: &mut Build) -> bool {
-        // This is a rule of the CRD, which proves an error if the repository has it.
-        if self.value.get("repoURL").is_none() {
-            build.findings.push(self.owner.finding(Severity::Warning, "", NO_URL));
-        }
         let Some((field, reason)) = refusal(self.value, is_alone) else { return false };
         self.owner.fail(field, reason, build);
         true
@@ -29,7 +23,7 @@ fn refusal(source: &Value, is_alone: bool) -> Option<(&'static str, &'static str
     let has = |key| !scalar(source, &[key]).is_empty();
     let path = given(source, &["path"]).filter(|_| !has("chart")).map(Path::new);
     if source.get("repoURL").is_some() && !has("repoURL") {
-        Some(("repoURL", NO_URL))
+        Some(("repoURL", "Argo CD needs the repoURL of each source"))
     } else if !has("path") && !has("chart") && (is_alone || !has("ref")) {
         Some(("", "Argo CD needs a path or a chart; write \".\" for the root of the repository"))
     } else if has("chart") && !has("targetRevision") {

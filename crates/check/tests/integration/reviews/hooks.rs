@@ -26,7 +26,7 @@ fn an_upgrade_without_a_changed_object_recreates_a_hook() {
     for (file, text, is_lost) in [
         (CHART.0, CHART.1.replace("1.0.0", "1.0.1"), true),
         ("release.yaml", format!("{RELEASE}  values: {{unused: 1}}"), true),
-        ("release.yaml", format!("{RELEASE}  interval: 1h"), false),
+        ("release.yaml", RELEASE.replace("1h", "2h"), false),
     ] {
         expect(&review(&files, &[(file, &text)]), "data loss", is_lost);
     }

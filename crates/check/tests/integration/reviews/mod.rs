@@ -61,12 +61,13 @@ spec:
 const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata: {name: shop, namespace: argocd}
-spec: {destination: {name: prod, namespace: default}, source: {repoURL: git, path: apps}, syncPolicy: {automated: {prune: true}}}
+spec: {destination: {name: prod, namespace: default}, source: {repoURL: git, path: apps}, syncPolicy: {automated: {prune: true}}, project: main}
 ";
 const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
 metadata: {name: shop, namespace: shop}
 spec:
+  interval: 1h
   chart: {spec: {chart: chart, reconcileStrategy: Revision, sourceRef: {kind: GitRepository, name: flux-system}}}
 ";
 const CHART: (&str, &str) = ("chart/Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}");
@@ -151,6 +152,7 @@ const FLUX: &str = "apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata: {name: apps, namespace: shop}
 spec:
+  interval: 1h
   path: ./apps
   prune: true
   targetNamespace: shop
@@ -187,7 +189,7 @@ fn claim_of_class(class: &str) -> String {
 const REMOTE: &str = "apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata: {name: db, namespace: argocd}
-spec: {source: {repoURL: 'https://charts.example', chart: db, targetRevision: '*'}, syncPolicy: {automated: {prune: true}}}
+spec: {source: {repoURL: 'https://charts.example', chart: db, targetRevision: '*'}, syncPolicy: {automated: {prune: true}}, project: main}
 ";
 
 /// Returns the severity of each finding whose message has some text.
@@ -200,7 +202,7 @@ fn severities(report: &str, part: &str) -> Vec<String> {
 
 /// Returns an ApplicationSet that deploys `apps` under the name `{{name}}`.
 fn application_set(generators: &str) -> String {
-    let spec = "{source: {repoURL: git, path: apps}, destination: {name: '{{name}}', namespace: default}, syncPolicy: {automated: {prune: true}}}";
+    let spec = "{project: main, source: {repoURL: git, path: apps}, destination: {name: '{{name}}', namespace: default}, syncPolicy: {automated: {prune: true}}}";
     format!(
         "apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet

@@ -41,7 +41,7 @@ kind: AppProject
 metadata: {name: team, namespace: argocd}
 spec: {sourceRepos: ['https://git.example/*'], destinations: [{name: prod, namespace: 'shop*'}]}
 ";
-    let application = with_options("repoURL: 'https://git.example/a.git'").replace("spec: {", "spec: {project: team, ");
+    let application = with_options("repoURL: 'https://git.example/a.git'").replace("project: main", "project: team");
     let application = application.replace("default", "shop");
     let files = [("shop.yaml", &*application), ("project.yaml", project), ("apps/a.yaml", CLAIM)];
     let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ws.example.com},
@@ -272,7 +272,7 @@ fn only_its_class_proves_that_a_claim_can_grow() {
 #[test]
 fn an_application_needs_its_project() {
     let project = "{apiVersion: argoproj.io/v1alpha1, kind: AppProject, metadata: {name: team, namespace: argocd}}";
-    let child = APPLICATION.replace("spec: {", "spec: {project: team, ");
+    let child = APPLICATION.replace("project: main", "project: team");
     let files =
         [("root.yaml", &*parent()), ("children/shop.yaml", &child), ("children/a.yaml", project), ("apps/a.yaml", JOB)];
     let report = review(&files, &[("children/a.yaml", CONFIG_MAP)]);

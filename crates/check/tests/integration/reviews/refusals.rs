@@ -111,7 +111,7 @@ fn the_sources_that_argo_cd_refuses_are_reported() {
         ("repoURL: u, ref: values", "a path or a chart", &["error"]),
         ("repoURL: u, chart: db", "targetRevision", &["error"]),
         ("repoURL: '', path: apps", "repoURL", &["error"]),
-        ("path: apps", "repoURL", &["warning"]),
+        ("path: apps", "repoURL", &["error"]),
     ] {
         let files = [("shop.yaml", &*source("repoURL: u, path: apps")), ("apps/a.yaml", CLAIM)];
         let report = review(&files, &[("shop.yaml", &source(new))]);
@@ -121,16 +121,28 @@ fn the_sources_that_argo_cd_refuses_are_reported() {
 }
 
 #[test]
-fn a_wrong_type_in_a_deployer_gets_a_warning_without_its_crd() {
+fn a_mistake_that_every_version_of_a_deployers_crd_rejects_is_an_error() {
     for (old, new, message) in [
-        ("path: apps", "path: apps, helm: {values: {a: b}}", "spec.source.helm.values must be a string"),
-        ("path: apps", "path: apps, directory: recurse", "spec.source.directory must be a mapping"),
-        ("prune: true", "prune: 'true'", "spec.syncPolicy.automated.prune must be true or false"),
-        ("automated:", "syncOptions: Prune=false, automated:", "spec.syncPolicy.syncOptions must be a list"),
+        ("path: apps", "path: apps, helm: {values: {a: b}}", "spec.source.helm.values: must be a string"),
+        ("path: apps", "path: apps, directory: recurse", "spec.source.directory: must be a mapping"),
+        ("prune: true", "prune: 'true'", "spec.syncPolicy.automated.prune: must be true or false"),
+        ("automated:", "syncOptions: Prune=false, automated:", "spec.syncPolicy.syncOptions: must be a list"),
+        (", project: main", "", "spec.project: Required value"),
+        ("  interval: 1h\n", "", "spec.interval: Required value"),
+        ("kind: GitRepository, ", "", "sourceRef.kind: Required value"),
+        ("  chart:", "  dependsOn: [db]\n  chart:", "spec.dependsOn[0]: must be a mapping"),
+        ("  chart:", "  valuesFrom: {kind: Secret, name: a}\n  chart:", "spec.valuesFrom: must be a list"),
+        ("  chart:", "  install: {remediation: {retries: three}}\n  chart:", "retries: must be an integer"),
+        ("project: main", "project: main, revisionHistoryLimit: 1, later: 1", ""),
     ] {
-        let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
-        let report = review(&files, &[("shop.yaml", &APPLICATION.replace(old, new))]);
-        assert_eq!(severities(&report, message), ["warning"], "{report}");
+        let deployers = format!("{APPLICATION}---\n{}", RELEASE.replace("flux-system", "other"));
+        let files = [("shop.yaml", &*deployers), ("apps/a.yaml", CLAIM)];
+        let report = review(&files, &[("shop.yaml", &deployers.replace(old, new))]);
+        if message.is_empty() {
+            expect(&report, r#""severity":"error""#, false);
+        } else {
+            assert_eq!(severities(&report, message), ["error"], "{report}");
+        }
     }
 }
 
@@ -240,7 +252,8 @@ fn an_interval_of_flux_needs_one_of_four_units() {
     for (interval, is_valid) in
         [("1h30m", true), ("1.5s", true), ("500ms", true), ("1d", false), ("5", false), ("m", false)]
     {
-        let report = review(&with_variables(CONFIG_MAP), &[("flux.yaml", &format!("{FLUX}  interval: '{interval}'"))]);
-        expect(&report, "spec.interval must be a duration", !is_valid);
+        let report =
+            review(&with_variables(CONFIG_MAP), &[("flux.yaml", &FLUX.replace("1h", &format!("'{interval}'")))]);
+        expect(&report, "spec.interval: must be a duration", !is_valid);
     }
 }

@@ -318,7 +318,7 @@ fn each_input_of_a_release_causes_an_upgrade_although_the_rendering_is_cached() 
         (("release.yaml", &*with("postRenderers: [{kustomize: {images: [{name: a, newTag: v2}]}}]")), true),
         (("release.yaml", &with("commonMetadata: {labels: {a: b}}")), true),
         (("chart/files/a.conf", "b"), true),
-        (("release.yaml", &with("interval: 1h")), false),
+        (("release.yaml", &with("timeout: 1h")), false),
     ] {
         let roots = [repository(&files), repository(&[&files[..], &[edit]].concat())];
         let cached =

@@ -89,7 +89,7 @@ fn a_link_with_another_target_is_a_changed_file() {
 #[test]
 fn every_edit_of_an_unknown_deployer_counts() {
     let release = RELEASE.replace("GitRepository", "HelmRepository");
-    for (edit, is_reported) in [("future: 1", true), ("maxHistory: 1", true), ("interval: 1m", false)] {
+    for (edit, is_reported) in [("future: 1", true), ("maxHistory: 1", true), ("timeout: 1m", false)] {
         let report = review(&[("db.yaml", &release)], &[("db.yaml", &format!("{release}  {edit}"))]);
         expect(&report, "not compared: HelmRelease/shop/shop", is_reported);
     }

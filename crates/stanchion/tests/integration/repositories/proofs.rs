@@ -19,7 +19,8 @@ fn application(options: &str) -> String {
 fn each_deployer_sends_its_own_request() {
     let repository = Repository::new(&[]);
     let large = settings(&format!("a: {}", "x".repeat(300_000)));
-    let (kustomization, server_side) = (flux("shop", "apps", ""), application("ServerSideApply=true"));
+    let kustomization = flux("shop", "apps", "  interval: 1h\n  prune: true");
+    let server_side = application("ServerSideApply=true");
     let unknown = web("        resource: {}");
     let role = object("rbac.authorization.k8s.io/v1", "Role", "a", "rule: []");
     let partial = object("v1", "Service", "web", "spec: {sessionAffinity: None}");
@@ -172,20 +173,111 @@ fn an_incomplete_object_may_patch_that_of_a_release() {
 }
 
 #[test]
-fn an_incomplete_object_may_patch_that_of_the_installer() {
-    let repository = Repository::isolated(&[(".git/HEAD", ""), ("shop.yaml", &application("ServerSideApply=true"))]);
-    for (namespace, severity) in [("kube-system", "warning"), ("a", "error")] {
-        let head = format!("apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: dns, namespace: {namespace}}}");
-        let spec = "spec: {template: {metadata: {labels: {a: b}}, spec: {priorityClassName: high}}}";
-        repository.write("apps/dns.yaml", &format!("{head}\n{spec}\n"));
-        let fields = ["selector", "template.metadata.labels", "template.spec.containers"];
-        let expected = fields.map(|field| format!("{severity}: Deployment dns: spec.{field}"));
-        repository.reports(".", &expected.each_ref().map(String::as_str));
+fn only_a_fragment_may_patch_an_object_that_nothing_creates() {
+    let repository = Repository::isolated(&[(".git/HEAD", "")]);
+    let deployment = |spec: &str| object("apps/v1", "Deployment", "dns", &format!("spec: {{{spec}}}"));
+    let class = |rest| object("storage.k8s.io/v1", "StorageClass", "standard", rest);
+    let whole = web("").replace("namespace: a", "namespace: kube-system");
+    let without = |line: &str| whole.replace(line, "");
+    let rules = "spec: {rules: [{http: {paths: [{path: /a, backend: &b {resource: {kind: A, name: a}}}, {path: /b, backend: *b}]}}]}";
+    for (objects, severity, count) in [
+        (deployment("template: {metadata: {labels: {a: b}}, spec: {priorityClassName: high}}"), "warning", 3),
+        (deployment("template: {spec: {containers: [{name: dns, image: 'dns:2'}]}}"), "warning", 2),
+        (class(""), "warning", 1),
+        (class("parameters: {type: ssd}"), "error", 1),
+        (without("  selector: {matchLabels: {app: web}}\n"), "error", 2),
+        (without("        image: app\n"), "error", 1),
+        (without("        image: app\n").replace("        image: proxy\n", ""), "error", 2),
+        (without("name: app\n        "), "error", 1),
+        (object("networking.k8s.io/v1", "Ingress", "web", rules), "error", 2),
+        (object("v1", "Secret", "tls", "type: kubernetes.io/tls\ndata: {a: YQ==}"), "error", 2),
+    ] {
+        repository.write("apps/a.yaml", &objects);
+        for options in ["", "ServerSideApply=true"] {
+            repository.write("shop.yaml", &application(options));
+            let output = repository.command(super::PROGRAM).args(["check", "."]).output().unwrap();
+            let findings = String::from_utf8(output.stdout).unwrap();
+            let counts = [": error: ", "it may be a patch"].map(|part| findings.matches(part).count());
+            assert_eq!(counts, if severity == "error" { [count, 0] } else { [0, count] }, "{findings}");
+        }
+    }
+    repository.write("apps/a.yaml", &class(""));
+    repository.reports("apps", &["error: StorageClass standard: provisioner"]);
+    repository.write("shop.yaml", &application("Replace=true"));
+    repository.reports(".", &["error: StorageClass standard: provisioner"]);
+}
+
+#[test]
+fn a_second_deployer_excuses_only_the_fields_that_it_sets() {
+    let other = argo("other", "source: {path: other}, syncPolicy: {syncOptions: [ServerSideApply=true]}");
+    let partial = web("").replace("        image: app\n", "");
+    let repository = Repository::isolated(&[
+        ("shop.yaml", &(application("ServerSideApply=true") + &other)),
+        ("apps/a.yaml", &partial),
+        ("other/a.yaml", &web("")),
+    ]);
+    assert!(repository.expect(".", 0, &["", "", ""]).contains("0 errors"));
+    repository.write("other/a.yaml", &partial);
+    repository.reports(".", &["error: Deployment web: spec.template.spec.containers[1].image"; 2]);
+}
+
+#[test]
+fn a_chart_that_was_not_rendered_may_replace_the_crd_of_its_project() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gs.updater.x.io},
+  spec: {group: updater.x.io, scope: Namespaced, names: {plural: gs, kind: G}, versions: [{name: v1, served: true,
+  storage: true, schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}}]}}";
+    let repository = Repository::isolated(&[("apps/crd.yaml", crd)]);
+    for (chart, name, size, expected) in [
+        ("updater", "g", "large", "may install another version of the CRD"),
+        ("other", "g", "large", "error: G g: size"),
+        ("updater", "G", "1", "error: G G: metadata.name"),
+    ] {
+        let source = format!("source: {{repoURL: 'https://charts.example', chart: {chart}, targetRevision: 1.0.0}}");
+        repository.write("shop.yaml", &(application("") + &argo("operator", &source)));
+        repository.write("apps/g.yaml", &object("updater.x.io/v1", "G", name, &format!("size: {size}")));
+        repository.reports(".", &[expected]);
     }
 }
 
 #[test]
-fn a_scaffold_and_a_selector_of_clusters_prove_nothing() {
+fn removed_apis_in_two_files_may_be_those_of_an_old_cluster() {
+    let budget = |name| object("policy/v1beta1", "PodDisruptionBudget", name, "");
+    let repository = Repository::isolated(&[("shop.yaml", &application("")), ("apps/a.yaml", &budget("a"))]);
+    repository.reports(".", &["error: PodDisruptionBudget a"]);
+    repository.write("apps/b.yaml", &budget("b"));
+    repository.reports(".", &["warning: PodDisruptionBudget a", "the cluster's version is unknown"]);
+    for arguments in ["--kubernetes-version 1.33 .", "apps"] {
+        repository.reports(arguments, &["error: PodDisruptionBudget a", "error: PodDisruptionBudget b"]);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_copy_of_a_cluster_that_applies_the_files_of_the_original_is_a_leftover() {
+    let with_name = |name, path| flux("apps", path, &format!("  postBuild: {{substitute: {{NAME: {name}}}}}"));
+    let repository = Repository::new(&[
+        ("home/flux/apps.yaml", &with_name("good", "home/apps")),
+        ("home/apps/a.yaml", &config_map("${NAME}")),
+        ("home.orig/flux/apps.yaml", &with_name("BAD", "home/apps")),
+        ("shared/b.yaml", &config_map("b")),
+    ]);
+    assert!(repository.reports(".", &["warning: ConfigMap BAD"]).contains("to 1 cluster"));
+    // A directory that also applies something else is a cluster of its own.
+    repository.write("home.orig/flux/shared.yaml", &flux("shared", "shared", ""));
+    repository.reports(".", &["error: ConfigMap BAD"]);
+}
+
+#[test]
+fn a_refused_source_still_shows_that_argo_cd_manages_the_files() {
+    let repository = Repository::isolated(&[
+        ("shop.yaml", &argo("shop", "source: {repoURL: git, path: /apps}, destination: {name: a}, project: a")),
+        ("samples/a.yaml", &config_map("A")),
+    ]);
+    repository.reports("--semantics 0.5 .", &["error: Application shop", "warning: ConfigMap A"]);
+}
+
+#[test]
+fn a_scaffold_proves_nothing_but_a_selector_of_clusters_does() {
     let repository = Repository::isolated(&[
         (".git/HEAD", ""),
         ("scaffold/shop.yaml", &application("")),
@@ -193,13 +285,11 @@ fn a_scaffold_and_a_selector_of_clusters_prove_nothing() {
     ]);
     assert!(repository.reports(".", &["warning: ConfigMap A"]).contains("only in a subdirectory"));
     repository.reports("scaffold", &["error: ConfigMap A"]);
-    for (clusters, expected) in
-        [("", "error: ConfigMap A"), ("selector: {matchLabels: {a: b}}", "warning: ConfigMap A")]
-    {
+    for clusters in ["", "selector: {matchLabels: {a: b}}"] {
         let template = "{metadata: {name: '{{name}}'}, spec: {source: {path: scaffold/apps}}}";
         let spec = format!("spec: {{generators: [{{clusters: {{{clusters}}}}}], template: {template}}}");
         repository.write("scaffold/shop.yaml", &object("argoproj.io/v1alpha1", "ApplicationSet", "all", &spec));
-        repository.reports(".", &[expected]);
+        repository.reports(".", &["error: ConfigMap A"]);
     }
 }
 
@@ -249,7 +339,7 @@ fn each_cluster_has_its_own_server() {
 #[test]
 #[ignore = "needs helm"]
 fn an_unknown_value_excuses_only_the_templates_that_read_values() {
-    let local = "chart: {spec: {chart: shop, sourceRef: {kind: GitRepository, name: flux-system}}}";
+    let local = "interval: 1h, chart: {spec: {chart: shop, sourceRef: {kind: GitRepository, name: flux-system}}}";
     let repository = Repository::new(&[
         CHART,
         (

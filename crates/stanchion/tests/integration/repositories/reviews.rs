@@ -5,7 +5,8 @@ use super::proofs::web;
 use super::{CHART, ENCRYPTED, PROGRAM, Repository, config_map, flux};
 
 const FORCED: &str = "argocd.argoproj.io/sync-options: Force=true";
-const PRUNE: &str = "  prune: true\n";
+const PRUNE: &str = "  interval: 1h\n  prune: true\n";
+const LOCAL: &str = "project: default, destination: {name: in-cluster, namespace: a}";
 
 impl Repository {
     /// Commits all files.
@@ -59,7 +60,7 @@ fn job(image: &str) -> String {
 }
 
 fn application(name: &str, policy: &str) -> String {
-    argo(name, &format!("source: {{repoURL: git, path: apps}}, syncPolicy: {{{policy}}}"))
+    argo(name, &format!("{LOCAL}, source: {{repoURL: git, path: apps}}, syncPolicy: {{{policy}}}"))
 }
 
 #[test]
@@ -95,7 +96,7 @@ fn changes_are_listed_without_the_content_of_secrets() {
 #[test]
 #[ignore = "needs git"]
 fn only_new_findings_fail_and_a_change_can_be_accepted() {
-    let gone = argo("gone", "source: {repoURL: git, path: apps/gone}");
+    let gone = argo("gone", &format!("{LOCAL}, source: {{repoURL: git, path: apps/gone}}"));
     let repository = Repository::new(&[
         ("shop.yaml", &(application("shop", "") + &gone)),
         ("apps/old.yaml", &config_map("OLD")),

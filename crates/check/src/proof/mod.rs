@@ -2,6 +2,10 @@
 //!
 //! An error needs a proof: a root that deploys the object, known inputs, and the rejection by that cluster's server.
 
+mod crd;
+mod patch;
+
+use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::{Origin, follow};
 use crate::input::{path, type_of};
@@ -10,7 +14,8 @@ use crate::inventory::{Entry, Method, Opaque, Retained, Tool, is_rbac};
 use crate::repository::calls;
 use crate::repository::fields::{given, is_true, list};
 use crate::settings::{FieldValidation, Settings};
-use crate::{field, references};
+use crate::stand_in;
+use crate::unserved::has_removed_api;
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -25,6 +30,7 @@ pub(crate) enum Doubt {
     NodePortRange,
     CatalogVersion,
     BorrowedCrd,
+    ReplacedCrd,
     UnknownApi,
     LiveObject,
     LiveValue,
@@ -54,6 +60,7 @@ impl Doubt {
                 "the cluster may have another version of the schema; --validate=strict trusts this one"
             }
             Doubt::BorrowedCrd => "the cluster is not known to have this version of the CRD",
+            Doubt::ReplacedCrd => "a deployer that was not rendered may install another version of the CRD",
             Doubt::UnknownApi => "the chart renders it only for an API that the cluster is not known to have",
             Doubt::LiveObject => "it may be a patch of an object that the cluster has",
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
@@ -157,20 +164,18 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
             with(Severity::Unchecked, None)
         }
         (Severity::Error, _) => match facts.doubt(diagnostic) {
-            Some(doubt @ Doubt::UnknownValues) if !is_current && !settings.reviews => {
-                with(Severity::Note, Some(doubt.reason()))
-            }
+            Some(doubt @ Doubt::UnknownValues) if !settings.is_thorough() => with(Severity::Note, Some(doubt.reason())),
             doubt => Some(Judgement::of(severity, doubt)),
         },
         (_, Cause::UnknownUpdate) if settings.reviews => {
             with(Severity::Warning, Some("the update may be rejected unless the value stays the same"))
         }
-        (_, Cause::NoStandIn) if settings.reviews || is_current => with(Severity::Warning, None),
+        (_, Cause::NoStandIn) if settings.is_thorough() => with(Severity::Warning, None),
         // The user cannot fix the deprecated fields of another project's chart.
         (Severity::Warning, Cause::Other) if manifest.is_of_release && !settings.require_coverage => {
             with(Severity::Note, None)
         }
-        (Severity::Warning, Cause::Reference) if !deployer.site.is_cluster && !is_current && !settings.reviews => {
+        (Severity::Warning, Cause::Reference) if !deployer.site.is_cluster && !settings.is_thorough() => {
             with(Severity::Note, None)
         }
         _ => with(severity, None),
@@ -197,9 +202,25 @@ impl Facts<'_> {
         self.old.iter().filter(is_alike).any(|old| !old.deployer.is_unreached() && old.manifest.field(field).is_some())
     }
 
+    /// Returns whether a cluster may already run the object, and so refute a default. Nothing speaks for a new value.
+    fn may_refute(&self) -> bool {
+        self.entry.deployer.site.is_cluster && !self.is_changed
+    }
+
     /// Returns whether the object is deployed to a real cluster whose version the user has not named.
     fn may_have_other_version(&self) -> bool {
         self.settings.versions.is_empty() && (self.entry.deployer.site.is_cluster || self.entry.manifest.is_of_release)
+    }
+
+    /// Returns whether the cluster may be older than any supported version. A single slip does not explain a
+    /// removed API in two files.
+    fn may_serve_removed_api(&self) -> bool {
+        let Entry { manifest, deployer, .. } = self.entry;
+        let others = self.revision.entries.iter().filter(|it| it.deployer.site == deployer.site);
+        let mut elsewhere = others.filter(|it| it.manifest.file() != manifest.file());
+        self.may_refute()
+            && has_removed_api(&manifest.value)
+            && elsewhere.any(|other| has_removed_api(&other.manifest.value))
     }
 
     /// Returns whether an unknown Helm value can reach the cause of an error. That of a rejected update is a changed field.
@@ -253,30 +274,18 @@ impl Facts<'_> {
     fn doubt(&self, error: &Diagnostic) -> Option<Doubt> {
         let Entry { manifest, deployer, .. } = self.entry;
         let may_be_valid = error.cause == Cause::RelaxedRule
+            || self.may_serve_removed_api()
             || self.diagnostics.iter().any(|other| other.cause == Cause::FieldOfOtherVersion);
         let is_gated = manifest.kind() == "HorizontalPodAutoscaler"
             && error.field == "spec.minReplicas"
             && manifest.field(&error.field) == Some(&Value::Int(0));
-        // A cluster that runs an unchanged object can refute a default. Nothing speaks for a value that is new.
-        let may_refute = deployer.site.is_cluster && !self.is_changed;
         let is_out_of_range = error.message.contains("provided port is not in the valid range")
             && self.settings.network.service_node_port_range.is_none();
-        // The plain directories beside a cluster are applied to it by hand, so they have its versions of the CRDs.
-        let may_have_other_schema = error.cause == Cause::CatalogRule
-            && self.settings.validation != Some(FieldValidation::Strict)
-            && !self.is_changed
-            && self.revision.deployers.iter().any(|other| other.site.is_cluster);
-        // The server blames the labels of a template for an absent selector.
-        let lacks_selector =
-            error.field == "spec.template.metadata.labels" && manifest.field("spec.selector").is_none();
-        let culprit = if lacks_selector { "spec.selector" } else { &error.field };
-        // Server-side apply merges an incomplete object with the fields of other deployers.
-        let may_be_completed = || {
-            deployer.request(manifest).method == Method::ServerSide
-                && self.diagnostics.iter().any(|it| it.message.starts_with(&format!("{culprit}: Required value")))
-                && references::may_be_shared(&self.entry, self.revision)
-        };
-        let may_patch = deployer.may_patch(&manifest.value) || may_refute && may_be_completed();
+        // A live object cannot make up for the metadata, or for a field that the server cannot read.
+        let is_of_content = !error.field.is_empty()
+            && !error.field.starts_with("metadata")
+            && !error.cause.is_unknown_field()
+            && !stand_in::stops_validation(error);
         // Flux and Argo CD create such a Job again, whereas Helm waits for the next upgrade.
         let expires = |old: &Entry| old.manifest.value.at(&["spec", "ttlSecondsAfterFinished"]).is_some();
         let may_be_gone = self.settings.reviews && deployer.tool == Tool::Helm && self.previous.is_some_and(expires);
@@ -291,11 +300,9 @@ impl Facts<'_> {
             (error.cause == Cause::RejectedUpdate && may_be_reconciled, Doubt::ArgoVersion),
             (error.cause == Cause::FailedMerge && may_apply, Doubt::HelmMethod),
             (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),
-            (may_refute && is_out_of_range, Doubt::NodePortRange),
-            (may_have_other_schema, Doubt::CatalogVersion),
-            (self.has_borrowed_crd, Doubt::BorrowedCrd),
+            (self.may_refute() && is_out_of_range, Doubt::NodePortRange),
             (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
-            (may_patch && manifest.field(culprit).is_none(), Doubt::LiveObject),
+            (is_of_content && self.may_be_patch(), Doubt::LiveObject),
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
             (error.cause == Cause::RejectedUpdate && may_be_gone, Doubt::ExpiredJob),
             (self.policies.iter().any(|policy| denies_by_user(policy, &error.message)), Doubt::User),
@@ -303,6 +310,8 @@ impl Facts<'_> {
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];
         let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);
-        own.or(deployer.doubt.filter(|doubt| *doubt != Doubt::ClusterSelector || !self.is_changed))
+        // Every cluster that a selector can match rejects the object, because no stand-in for its parameters helps.
+        let inherited = deployer.doubt.filter(|doubt| *doubt != Doubt::ClusterSelector);
+        own.or_else(|| self.doubt_about_crd(error)).or(inherited)
     }
 }

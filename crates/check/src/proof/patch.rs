@@ -1,0 +1,76 @@
+//! Decides whether an object that cannot be created may be a patch of one that the cluster has.
+
+use super::Facts;
+use crate::finding::{Cause, Diagnostic, Severity};
+use crate::input::origin::follow;
+use crate::input::{Manifest, is_crd, path};
+use crate::inventory::{Entry, Method};
+use crate::references;
+use crate::repository::fields::entries;
+use std::collections::HashSet;
+
+/// A part that an object lacks, and that an error is about.
+struct Omission<'a> {
+    error: &'a Diagnostic,
+    /// The path of the outermost field that is absent.
+    part: Vec<String>,
+}
+
+impl Facts<'_> {
+    /// Returns whether the server would validate the object only after merging it with a live one. The first rule that
+    /// applies decides.
+    pub(super) fn may_be_patch(&self) -> bool {
+        let Entry { manifest, deployer, .. } = self.entry;
+        let omissions = Vec::from_iter(self.diagnostics.iter().filter_map(|error| Omission::of(error, manifest)));
+        if omissions.is_empty() || manifest.value.name().is_empty() {
+            return false;
+        }
+        if deployer.may_patch(&manifest.value) {
+            return true;
+        }
+        let is_required = |omission: &Omission| omission.error.message.contains(": Required value");
+        if !self.may_refute() || !omissions.iter().any(is_required) {
+            return false;
+        }
+        // Only server-side apply retains the fields of another deployer.
+        let is_shared = deployer.request(manifest).method == Method::ServerSide;
+        if is_shared && self.is_completed_by_other(&omissions) {
+            return true;
+        }
+        // An object that lacks only a field of a list item or an entry of a map is meant to be whole.
+        if omissions.iter().all(|omission| omission.error.field.contains('[')) {
+            return false;
+        }
+        is_shared && references::may_be_rendered_by_other(&self.entry, self.revision)
+            || deployer.merges(manifest) && self.is_fragment(&omissions)
+    }
+
+    /// Returns whether another deployer of the cluster applies the same object with an omitted field.
+    fn is_completed_by_other(&self, omissions: &[Omission]) -> bool {
+        let name = references::name(self.entry.manifest);
+        let in_cluster =
+            self.revision.entries.iter().filter(|it| it.deployer.site.may_overlap(&self.entry.deployer.site));
+        let mut copies = in_cluster.filter(|other| references::name(other.manifest) == name);
+        copies.any(|copy| omissions.iter().any(|omission| copy.manifest.field(&omission.error.field).is_some()))
+    }
+
+    /// Returns whether no single slip explains the omissions. A slip drops one part, or turns it into an unknown field.
+    fn is_fragment(&self, omissions: &[Omission]) -> bool {
+        let parts: HashSet<&[String]> = omissions.iter().map(|omission| omission.part.as_slice()).collect();
+        let mut keys = entries(&self.entry.manifest.value, &[]).map(|(key, _)| key);
+        let has_only_metadata = keys.all(|key| ["apiVersion", "kind", "metadata"].contains(&key));
+        (has_only_metadata || parts.len() > 1) && !self.diagnostics.iter().any(|it| it.cause.is_unknown_field())
+    }
+}
+
+impl<'a> Omission<'a> {
+    fn of(error: &'a Diagnostic, manifest: &Manifest) -> Option<Self> {
+        if error.severity != Severity::Error || error.cause == Cause::RejectedUpdate {
+            return None;
+        }
+        let mut part = path::parse(&error.field, is_crd(&manifest.value));
+        let length = (1..=part.len()).find(|length| follow(&manifest.value, &part[..*length]).is_none())?;
+        part.truncate(length);
+        Some(Omission { error, part })
+    }
+}
