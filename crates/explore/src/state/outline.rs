@@ -61,16 +61,13 @@ impl Outline {
 
     /// Returns the content of each slot in another text, if that has all the fixed tokens.
     pub fn contents(&self, text: &str) -> Option<Vec<String>> {
-        between(&self.fixed, text)
+        between(&self.fixed, text).or_else(|| between(&self.unquoted(), text))
     }
 
     /// Returns whether a text has the fixed tokens, and a plausible value in each slot.
     pub fn admits(&self, text: &str) -> bool {
-        let admits = |fixed: &[Vec<String>]| {
-            let contents = between(fixed, text);
-            contents.is_some_and(|contents| self.slots.iter().zip(contents).all(|(slot, it)| slot.admits(&it)))
-        };
-        admits(&self.fixed) || admits(&self.unquoted())
+        let contents = self.contents(text);
+        contents.is_some_and(|contents| self.slots.iter().zip(contents).all(|(slot, content)| slot.admits(&content)))
     }
 
     /// Returns the fixed tokens without the quotes around values with punctuation, which YAML has only for some of them.
@@ -239,6 +236,12 @@ mod tests {
         ] {
             assert_eq!(Outline::of(&references).unwrap().admits(actual), expected, "{actual}");
         }
+    }
+
+    #[test]
+    fn a_value_is_found_without_the_quotes_that_the_references_have() {
+        let outline = Outline::of(&["pass: '#a7k@Lq1x'\nn: 3", "pass: '*Qz0wX!72'\nn: 3"]).unwrap();
+        assert_eq!(outline.contents("pass: Rt5u&01ab\nn: 3").unwrap(), ["Rt5u&01ab"]);
     }
 
     #[test]
