@@ -1,47 +1,27 @@
 //! Collects the confidential parts of a Secret, which an operator may copy to its log or to other objects.
 
-use crate::state::{Passwords, is_unlike_name, may_be_password, printable, text};
+use crate::state::{
+    CREDENTIAL_KEYS, Passwords, credentials, is_unlike_name, may_be_password, named_passwords, names_credential,
+    printable, redact, text,
+};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use confidential::Redactor;
 use percent_encoding::percent_decode_str;
-use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
-use std::sync::LazyLock;
 
 /// The characters that can surround a password in a URL or a configuration file. It can contain them too.
 const DELIMITERS: &[char] = &['=', ':', '@', '/', ' ', '\t', '"', '\'', ',', ';', '&', '<', '>', '(', ')'];
 /// Parts of the lines that are likely to have a password.
 const SIGNS: [&str; 8] = ["@", "auth", "cred", "key", "pass", "pw", "secret", "token"];
-/// The ends of the keys under which an object has a password, without separators.
-const KEYS: [&str; 13] = [
-    "accesskey",
-    "apikey",
-    "credential",
-    "licensekey",
-    "pass",
-    "passphrase",
-    "passwd",
-    "password",
-    "privatekey",
-    "pwd",
-    "secret",
-    "secretkey",
-    "token",
-];
 /// The length from which a value is masked. A shorter one occurs in names by coincidence.
 const SHORTEST: usize = 6;
 /// The lengths of the passwords that are sought within a value.
 const LENGTHS: RangeInclusive<usize> = 8..=128;
 /// The size from which a value is an archive or a bundle, whose parts nothing quotes.
 const MAX_VALUE: usize = 64 << 10;
-
-/// Matches the password in a URL, or the value of a setting whose name ends in a word for one.
-static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    Regex::new(r#"(?i)://[^\s:/@]*:([^\s/]+)@|(?:pass|passwd|password|pwd|secret|token)["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#).ok()
-});
 
 /// Notes the values of a Secret, and the passwords within them.
 pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
@@ -55,6 +35,11 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
         if let Ok(document) = object::json::parse(&bytes) {
             secrets.note_values(&document);
         }
+    }
+    for (key, value) in entries(secret).filter(|(_, value)| value.len() < MAX_VALUE) {
+        let is_generated = !value.contains(DELIMITERS) && is_unlike_name(&value) && !value.trim().contains('\n');
+        let passwords = credentials(key, &value).into_iter().chain(is_generated.then_some(value.as_str()));
+        passwords.for_each(|password| secrets.note_password(password));
     }
     // A finding shows the copy of an encoded value as its text.
     let decoded = contents(secret).map(|(_, bytes)| printable(&bytes).into_owned());
@@ -76,11 +61,11 @@ pub(super) fn mask_rejection(manifest: &Value, message: &str) -> String {
     if manifest["kind"] != "Secret" {
         let credentials = declared_credentials(&manifest["spec"]);
         credentials.iter().for_each(|credential| secrets.note_values(&credential.as_str().into()));
-        return secrets.redact(message);
+        return redact(&secrets, message);
     }
     note(&mut secrets, manifest);
     // A value of the wrong type follows in Go's syntax, and can have several lines.
-    secrets.redact(message.split_once(", got ").map_or(message, |(expectation, _)| expectation))
+    redact(&secrets, message.split_once(", got ").map_or(message, |(expectation, _)| expectation))
 }
 
 /// The whole values of Secrets that the name of an object must not reveal, in the lowercase that a name requires.
@@ -97,7 +82,7 @@ impl Credentials {
         for (key, value) in entries(secret) {
             let value = value.trim().to_lowercase();
             // A placeholder such as `password` is a part of many names.
-            if value.len() < SHORTEST || KEYS.contains(&value.as_str()) {
+            if value.len() < SHORTEST || CREDENTIAL_KEYS.contains(&value.as_str()) {
                 continue;
             }
             if names_credential(key) {
@@ -118,12 +103,6 @@ impl Credentials {
         found.retain(|value| !declared.contains(value) || self.by_key.contains(value) && is_unlike_name(value));
         Passwords(found)
     }
-}
-
-/// Returns whether a key is named like a credential, or like several.
-fn names_credential(key: &str) -> bool {
-    let key = key.to_lowercase().replace(['-', '_'], "");
-    KEYS.iter().any(|end| key.ends_with(end) || key.strip_suffix('s').is_some_and(|singular| singular.ends_with(end)))
 }
 
 /// Returns the values in a manifest that their names show to be credentials, even before any Secret has them.
@@ -155,12 +134,6 @@ fn entries(secret: &Value) -> impl Iterator<Item = (&String, String)> {
 fn contents(secret: &Value) -> impl Iterator<Item = (&String, Vec<u8>)> {
     let data = secret["data"].as_object().into_iter().flatten();
     data.filter_map(|(key, value)| Some((key, STANDARD.decode(text(value)).ok()?)))
-}
-
-/// Returns the parts of a text that are passwords by their position, whatever they look like.
-fn named_passwords(text: &str) -> impl Iterator<Item = &str> {
-    let matches = NAMED.iter().flat_map(|pattern| pattern.captures_iter(text));
-    matches.filter_map(|found| Some(found.get(1).or(found.get(2))?.as_str()))
 }
 
 /// Returns the words of a line. If it is likely to have a password, any stretch of words between two delimiters counts.
@@ -225,6 +198,20 @@ mod tests {
             let mut secrets = Redactor::default();
             note(&mut secrets, &serde_json::json!({"kind": "Secret", "data": {"a": STANDARD.encode(value)}}));
             assert_eq!(secrets.redact(line), expected);
+        }
+    }
+
+    #[test]
+    fn only_a_password_is_masked_in_parts() {
+        for (key, value, line, expected) in [
+            ("passphrase", "correct horse battery staple", "correct horse\n  battery staple", "***"),
+            ("id", "Xk93mQ7zLp41Vw8Tn", "id Xk93mQ7zLp41...", "id ***..."),
+            ("url", "pg://app:Xk93mQ7zLp41Vw@primary.example", "Xk93mQ7zLp4 primary.example", "*** primary.example"),
+            ("host", "primary.example.com", "primary.example", "primary.example"),
+        ] {
+            let mut secrets = Redactor::default();
+            note(&mut secrets, &serde_json::json!({"kind": "Secret", "data": {key: STANDARD.encode(value)}}));
+            assert_eq!(redact(&secrets, line), expected);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::encoding::{any_layer, printable};
 use super::loss::is_secret_value;
-use super::{Id, differing, flatten, keys};
+use super::{Id, credentials, differing, flatten, keys};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
@@ -70,6 +70,13 @@ impl Exact {
         let is_separator = |byte: &u8| is_text && byte.is_ascii() && !byte.is_ascii_alphanumeric();
         let words = self.0.get(path).into_iter().flat_map(|value| value.split(is_separator));
         words.filter(|word| !word.is_empty()).collect()
+    }
+
+    /// Returns the words of a Secret's value that are credentials by its key or by their position.
+    pub(super) fn credential_words(&self, path: &str) -> BTreeSet<&[u8]> {
+        let credentials = self.text(path).map(|text| credentials(path, text)).unwrap_or_default();
+        let is_credential = |word: &&[u8]| credentials.iter().any(|it| memmem::find(it.as_bytes(), word).is_some());
+        self.words(path).into_iter().filter(is_credential).collect()
     }
 
     /// Classifies a value in the PEM or DER format.

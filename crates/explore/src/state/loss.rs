@@ -124,11 +124,12 @@ impl<'a> Losses<'a> {
         }
     }
 
-    /// Returns whether the words in which an old value differs from its sample have survived. If the new value
-    /// `is_random`, it has to contain them, because it would otherwise have generated others in their place.
+    /// Returns whether the words in which an old value differs from its sample have survived, and so have its
+    /// credentials, which may be derived from a name. If the new value `is_random`, it has to contain them, because it
+    /// would otherwise have generated others in their place.
     fn keeps_generated_words(&self, old: &Object, path: &str, sample: &Object, is_random: bool) -> bool {
         let words = old.exact.words(path);
-        let generated = &words - &sample.exact.words(path);
+        let generated = &(&words - &sample.exact.words(path)) | &old.exact.credential_words(path);
         if generated.is_empty() {
             return !is_random;
         }
@@ -310,6 +311,25 @@ mod tests {
             let is_rendered =
                 |symptom| Losses::new(&before, &after, |_| false).is_rendered(symptom, &samples, &baseline);
             assert_eq!(symptoms.each_ref().map(is_rendered), expected, "{sample:?} {reference}");
+        }
+    }
+
+    #[test]
+    fn a_credential_is_data_although_every_run_renders_it() {
+        for (key, old, new, is_rendered) in [
+            ("encryption-key", "0a1b2c", "3d4e5f", false),
+            ("config", "password=0a1b2c\nlevel=info", "password=3d4e5f\nlevel=info", false),
+            ("config", "password=0a1b2c\nlevel=info", "password=0a1b2c\nlevel=debug", true),
+            ("checksum", "0a1b2c", "3d4e5f", true),
+        ] {
+            let [before, after] = [old, new].map(|value| {
+                let data = json!({key: BASE64_STANDARD.encode(value)});
+                state(vec![version(5, json!({"kind": "Secret", "metadata": {"name": "a"}, "data": data}))])
+            });
+            let baseline = Baseline::new(&[std::slice::from_ref(&after)], None);
+            let symptom = Symptom::Regenerated { object: before.objects[0].id.clone(), field: format!("data.{key}") };
+            let losses = Losses::new(&before, &after, |_| false);
+            assert_eq!(losses.is_rendered(&symptom, &before.objects, &baseline), is_rendered, "{new}");
         }
     }
 

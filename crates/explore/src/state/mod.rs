@@ -35,7 +35,10 @@ pub use ignore::Ignore;
 pub(crate) use loss::{Losses, is_secret_value};
 pub(crate) use object::{Change, Object, is_lock};
 pub(crate) use order::ORDER;
-pub(crate) use passwords::{Passwords, is_unlike_name, mask_blocks, mask_paths, may_be_password, redact};
+pub(crate) use passwords::{
+    CREDENTIAL_KEYS, Passwords, credentials, is_unlike_name, mask_blocks, mask_paths, may_be_password, named_passwords,
+    names_credential, redact,
+};
 pub(crate) use readiness::Readiness;
 pub(crate) use rules::Rules;
 pub(crate) use symbols::Symbols;

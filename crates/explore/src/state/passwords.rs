@@ -3,9 +3,56 @@
 use super::encoding::{joined, replace_blocks};
 use super::is_volatile;
 use confidential::Redactor;
+use regex::Regex;
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+/// The ends of the keys under which an object has a password, without separators.
+pub(crate) const CREDENTIAL_KEYS: [&str; 16] = [
+    "accesskey",
+    "apikey",
+    "credential",
+    "encryptionkey",
+    "licensekey",
+    "masterkey",
+    "pass",
+    "passphrase",
+    "passwd",
+    "password",
+    "privatekey",
+    "pwd",
+    "secret",
+    "secretkey",
+    "signingkey",
+    "token",
+];
+
+/// Matches the password in a URL, or the value of a setting whose name ends in a word for one.
+static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r#"(?i)://[^\s:/@]*:([^\s/]+)@|(?:pass|passwd|password|pwd|secret|token)["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#).ok()
+});
+
+/// Returns the parts of a Secret's value that are credentials by its key or by their position, whatever they look like.
+pub(crate) fn credentials<'a>(key: &str, value: &'a str) -> Vec<&'a str> {
+    let is_bare = names_credential(key) && !value.trim().contains('\n');
+    if is_bare { vec![value.trim()] } else { named_passwords(value).collect() }
+}
+
+/// Returns whether a key is named like a credential, or like several.
+pub(crate) fn names_credential(key: &str) -> bool {
+    let key = key.to_lowercase().replace(['-', '_'], "");
+    CREDENTIAL_KEYS
+        .iter()
+        .any(|end| key.ends_with(end) || key.strip_suffix('s').is_some_and(|singular| singular.ends_with(end)))
+}
+
+/// Returns the parts of a text that are passwords by their position, whatever they look like.
+pub(crate) fn named_passwords(text: &str) -> impl Iterator<Item = &str> {
+    let matches = NAMED.iter().flat_map(|pattern| pattern.captures_iter(text));
+    matches.filter_map(|found| Some(found.get(1).or(found.get(2))?.as_str()))
+}
 
 /// Returns whether a text mixes kinds of characters as a generated value does, and is neither an address nor a path.
 pub(crate) fn may_be_password(text: &str) -> bool {
@@ -47,7 +94,7 @@ pub(crate) fn mask_paths(secrets: &Redactor, text: &str) -> String {
 
 /// Returns a message without the values of Secrets.
 pub(crate) fn redact(secrets: &Redactor, message: &str) -> String {
-    secrets.redact(&mask_blocks(secrets, message))
+    secrets.without_fragments(&secrets.redact(&mask_blocks(secrets, message)))
 }
 
 /// Masks each block of base64 in which a line break hides a value of a Secret from the redactor.
