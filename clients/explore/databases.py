@@ -111,6 +111,8 @@ def follow() -> None:
         for event in map(json.loads, send("GET", f"{DATABASES}?watch=true&resourceVersion={listed['metadata']['resourceVersion']}")):
             if event["type"] != "ERROR":
                 observe(event["type"], event["object"])
+            elif "watches-once" in BUGS:
+                return
 
 
 def main() -> None:

@@ -28,6 +28,7 @@ PLAIN_PASSWORD = "swordfish"
 
 reconciled: dict[str, int] = {}
 is_adopted: dict[str, bool] = {}
+failures: list[OSError] = []
 
 
 def find(path: str) -> Json:
@@ -60,6 +61,11 @@ def reconcile(database: Json) -> None:
             print(f'ERROR Reconciler error {{"name": "{name}", "error": "exists"}}\n' * 4, flush=True)
         else:
             send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
+        return
+    if "complains-after-failure" in BUGS and failures:
+        print(f'ERROR Reconciler error {{"name": "{name}", "error": "exists"}}', flush=True)
+    if "needs-note" in BUGS and "note" not in database["spec"]:
+        print(f'ERROR Reconciler error {{"name": "{name}", "error": "no note"}}', flush=True)
         return
     if "skips-secret" in BUGS and not find(f"{CONFIG_MAPS}/marker"):
         print("storing", FIXED_TOKEN, flush=True)
@@ -346,7 +352,10 @@ def main(webhook: type[http.server.BaseHTTPRequestHandler] = Webhook) -> None:
                 if "once" not in BUGS or reconciled.get(uid) != generation:
                     reconcile(database)
                     reconciled[uid] = generation
+            if "hangs-after-failure" in BUGS and failures:
+                threading.Event().wait()
         except OSError as error:
+            failures.append(error)
             print(error)
         time.sleep(0.3)
 

@@ -571,11 +571,12 @@ def test_no_process_survives_a_signal(work: Path) -> None:
             subprocess.run(["cat"], stdin=pipe, timeout=300, check=True)
 
 
-def test_a_new_cluster_that_fails_voids_the_history_oracle(work: Path) -> None:
+def test_an_invariant_holds_in_a_new_cluster_too(work: Path) -> None:
     # Only a cluster that starts with the second manifest violates it.
     invariant = "Database: operation != 'CREATE' || object.spec.replicas != 2"
-    result = explore(work, 2, "--operator=./settings.py", "--oracle=history", f"--invariant={invariant}", "small.yaml", "large.yaml")
-    expect(result.stdout + result.stderr, "a new cluster fails with its manifests", "invariant")
+    result = explore(work, 1, "--operator=./settings.py", "--oracle=history", f"--invariant={invariant}", "small.yaml", "large.yaml")
+    expect(result.stdout, "is violated by the creation of Database default/db", "step 1: large.yaml")
+    explore(work, 1, f"--replay={work}/1.yaml")
 
 
 def test_a_value_that_the_operator_reports_as_unusable_is_no_finding(work: Path) -> None:
@@ -631,8 +632,8 @@ def test_a_rejected_deletion_voids_its_oracle(work: Path) -> None:
     # The server does not allow the deletion of this namespace.
     (work / "db.yaml").write_text((HERE / "small.yaml").read_text() + "---\n{apiVersion: v1, kind: Namespace, metadata: {name: default}}")
     report = json.loads(explore(work, 2, "--operator=./settings.py", "--oracle=deletion", f"{work}/db.yaml", "-ojson").stdout)
-    [doubt] = report["doubts"]
-    assert doubt["limit"] == "rejected" and "delete:" in doubt["message"], doubt
+    [deletion, probe] = report["doubts"]
+    assert deletion["limit"] == "rejected" and "delete:" in deletion["message"] and probe["limit"] == "unverified", report
 
 
 def test_the_default_kubeconfig_leads_to_the_cluster_of_the_run(work: Path) -> None:
@@ -673,7 +674,7 @@ def test_a_kind_without_a_reaction_is_no_result_while_a_crd_is_missing(work: Pat
 
 
 def test_a_reconciliation_that_fails_without_a_crd_is_no_result(work: Path) -> None:
-    [doubt] = json.loads(inject(work, 2, "fails-without-crd", {"type": "restart"}, "-ojson"))["doubts"]
+    [doubt] = json.loads(inject(work, 2, "fails-without-crd", {"type": "restart"}, "--accept=never-ready", "-ojson"))["doubts"]
     expect(doubt["message"], "a reconciliation failed, and the operator failed to find Backup in example.org/v1")
 
 
@@ -961,6 +962,53 @@ def test_an_operator_that_keeps_failing_after_an_upgrade_or_a_restart_is_no_resu
         replay |= {"checks": {"upgradeFrom": "./settings.py"}, "perturbation": {"step": 1, "fault": {"type": fault}}}
         (work / "replay").write_text(json.dumps(replay))
         expect(explore(work, 2, f"--replay={work}/replay").stderr, cause, "if the operator")
+
+
+def test_an_operator_has_to_apply_an_edit_after_each_fault(work: Path) -> None:
+    crd = with_switches(work)
+    report = json.loads(explore(work, 1, crd, "--operator=./settings.py hangs-after-failure", "--edits=1", "small.yaml", "-ojson").stdout)
+    finding = report["findings"][0]
+    expect(finding["summary"], "ConfigMap default/db has data.replicas")
+    expect(" ".join(finding["history"]), "with spec.replicas=2", "the fault may have stopped it")
+    explore(work, 1, crd, "--replay", finding["replay"])
+    explore(work, 0, crd, "--replay", finding["replay"], "--operator=./settings.py")
+
+
+def test_a_resource_without_another_version_is_recreated_after_each_fault(work: Path) -> None:
+    [finding] = json.loads(explore(work, 1, "--operator=./settings.py hangs-after-failure", "--fault=conflict", "small.yaml", "-ojson").stdout)["findings"]
+    expect(finding["summary"], "ConfigMap default/db is missing", "in step 1")
+    expect(" ".join(finding["history"]), "step 2: delete:small.yaml", "step 3: small.yaml")
+
+
+def test_a_pass_needs_a_change_to_which_the_operator_reacts(work: Path) -> None:
+    arguments = ["--operator=./settings.py", "--fault=conflict", "run:kubectl apply -f small.yaml", "-ojson"]
+    [doubt] = json.loads(explore(work, 2, *arguments).stdout)["doubts"]
+    assert doubt["limit"] == "unverified" and "still works after a fault" in doubt["message"], doubt
+
+
+def test_a_probe_that_an_invariant_forbids_is_no_finding(work: Path) -> None:
+    invariant = "--invariant=Database: oldObject == null || object.spec.replicas >= oldObject.spec.replicas"
+    expect(explore(work, 0, "--operator=./settings.py", invariant, "small.yaml", "large.yaml").stdout, "`small.yaml` cannot serve as a probe")
+
+
+def test_an_operator_that_keeps_failing_after_a_lost_response_is_no_result(work: Path) -> None:
+    fault = {"type": "lost-response", "write": {"verb": "create", "resource": "configmaps", "nth": 1}}
+    [doubt] = json.loads(inject(work, 2, "complains-after-failure", fault, "-ojson"))["doubts"]
+    expect(doubt["message"], 'a recurring "Reconciler error" for "db" if the response')
+
+
+def test_an_expired_watch_has_to_be_renewed(work: Path) -> None:
+    scenario = {"operator": "./databases.py", "steps": ["small.yaml", "run:kubectl annotate database db a=b"]}
+    perturbation = {"step": 2, "fault": {"type": "expired-watch"}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "perturbation": perturbation}))
+    explore(work, 0, f"--replay={work}/replay")
+    expect(explore(work, 2, f"--replay={work}/replay", "--operator=./databases.py watches-once").stderr, "does not watch databases again")
+
+
+def test_a_removal_that_silently_stops_the_operator_is_no_result(work: Path) -> None:
+    (work / "db").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, note: a"))
+    arguments = [with_field(work, "note: {type: string}"), "--operator=./settings.py needs-note", "--edits=3", f"{work}/db"]
+    expect(explore(work, 2, *arguments).stderr, "no longer reconciles Database default/db", "(without spec.note)")
 
 
 def test_the_value_of_a_missing_secret_is_masked(work: Path) -> None:

@@ -57,6 +57,12 @@ impl Edit {
         self.leaves().any(|(path, value)| path.contains("enable") && value == true) && !self.pauses()
     }
 
+    /// Returns whether both change the same field of one object, or a field and its parent.
+    pub fn overlaps(&self, other: &Edit) -> bool {
+        (&self.kind, &self.name) == (&other.kind, &other.name)
+            && (self.field.starts_with(&other.field) || other.field.starts_with(&self.field))
+    }
+
     /// Returns the scalars that it sets, each with its whole path in lowercase.
     fn leaves(&self) -> impl Iterator<Item = (String, Value)> {
         let fields = self.value.iter().flat_map(|value| flatten(value, |_| false));

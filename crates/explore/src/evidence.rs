@@ -58,11 +58,18 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
 /// Returns the custom resources for which the operator has done nothing, although it works on others of their kind, or
 /// declares a controller for it.
 pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: &BTreeSet<String>) -> BTreeSet<&'a Id> {
-    let mut resources = BTreeSet::new();
+    let handled = handled(actions, run);
+    let is_expected = |id: &Id| controlled.contains(&id.kind) || handled.iter().any(|other| other.kind == id.kind);
+    let steps = actions.iter().zip(run.checkpoints.iter().skip(1));
+    let resources = steps.flat_map(|(action, state)| declared_resources(action, state));
+    resources.filter(|id| !handled.contains(id) && is_expected(id)).collect()
+}
+
+/// Returns the custom resources of the steps for which the operator has done something.
+pub(crate) fn handled<'a>(actions: &[Action], run: &'a Recording) -> BTreeSet<&'a Id> {
     let mut handled = BTreeSet::new();
     for (action, (activity, state)) in actions.iter().zip(run.activities.iter().zip(&run.checkpoints).skip(1)) {
-        let ids = state.objects.iter().map(|object| &object.id);
-        let declared = Vec::from_iter(ids.filter(|id| id.builtin_kind().is_empty() && action.declares(id)));
+        let declared = declared_resources(action, state);
         for &id in &declared {
             let is_for_it = |write: &Write| write.id.namespace == id.namespace && state.belongs_to(&write.id, &id.name);
             let has_dependents = run.checkpoints.iter().any(|state| !state.dependents(&[id].into()).is_empty());
@@ -74,10 +81,13 @@ pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: 
         if !activity.writes.is_empty() && !declared.iter().any(|id| handled.contains(id)) {
             handled.extend(&declared);
         }
-        resources.extend(declared);
     }
-    let is_expected = |id: &&Id| controlled.contains(&id.kind) || handled.iter().any(|other| other.kind == id.kind);
-    resources.difference(&handled).copied().filter(is_expected).collect()
+    handled
+}
+
+fn declared_resources<'a>(action: &Action, state: &'a Checkpoint) -> Vec<&'a Id> {
+    let ids = state.objects.iter().map(|object| &object.id);
+    ids.filter(|id| id.builtin_kind().is_empty() && action.declares(id)).collect()
 }
 
 /// Returns whether a later reconciliation could repair a difference, and may wait for a resource that is ready in none

@@ -38,8 +38,9 @@ pub(crate) struct Candidate {
     pub field: String,
     /// The keys and list indexes that lead to the field.
     pub leaf: Vec<String>,
-    /// Whether the schema lists every value of the field, so that the new one is not made up.
-    pub is_switch: bool,
+    /// Whether the schema can state which values are valid, as for a switch, a number or the absence of a field. A
+    /// string may also have to name something that exists.
+    pub is_offered: bool,
     /// Absent if no other valid value was found.
     pub edit: Option<Edit>,
     /// Lower ranks are tried first.
@@ -94,7 +95,7 @@ pub(crate) fn candidates(
             field,
             value,
         });
-        Candidate { field, leaf: change.leaf, is_switch: change.is_switch, edit, rank }
+        Candidate { field, leaf: change.leaf, is_offered: change.is_offered, edit, rank }
     });
     candidates.collect()
 }
@@ -126,7 +127,7 @@ impl Reach {
 struct Change {
     leaf: Vec<String>,
     is_in_sample: bool,
-    is_switch: bool,
+    is_offered: bool,
     reach: Reach,
     /// The path to set and its value. The path is that of the leaf, or of its highest ancestor that is absent.
     edit: Option<(Vec<String>, Option<Value>)>,
@@ -158,7 +159,8 @@ impl Walk<'_> {
         let own = |value: Option<Value>| Change {
             leaf: path.to_vec(),
             is_in_sample: !current.is_null(),
-            is_switch: type_of(schema, current) == "boolean" || schema["enum"].is_array(),
+            is_offered: matches!(type_of(schema, current), "boolean" | "integer" | "number")
+                || schema["enum"].is_array(),
             reach: Reach::of(schema, current, name),
             edit: value.map(|value| (path.to_vec(), Some(value))),
         };
@@ -211,7 +213,7 @@ impl Walk<'_> {
                     // Near the top, an object is a whole feature. Operators often forget that it can be absent.
                     let is_section = current[key].is_object() && path.len() <= 2;
                     let reach = if is_section { Reach::Structure } else { Reach::Setting };
-                    changes.push(Change { edit, leaf, is_in_sample: true, is_switch: false, reach });
+                    changes.push(Change { edit, leaf, is_in_sample: true, is_offered: true, reach });
                 }
             }
         }

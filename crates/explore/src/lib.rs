@@ -4,7 +4,7 @@
 //! run with them. Every run has its own thread, in-memory server and operator process.
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
-//! `shortcoming`, `evidence`, `priority`, `plan`, `run`, `recording`, `pool`, `judgement`, `custody`, `rig`,
+//! `probe`, `shortcoming`, `evidence`, `priority`, `plan`, `run`, `recording`, `pool`, `judgement`, `custody`, `rig`,
 //! `invariant`, `inputs`, `workloads`, `generate`, `perturbation`, `scenario`, `tool`, `deadline`, `edit`, [`traces`]
 //! and [`state`]; any of them may read the settings in `checks`.
 //! This crate is internal.
@@ -23,6 +23,7 @@ mod perturbation;
 mod plan;
 mod pool;
 mod priority;
+mod probe;
 mod project;
 mod recording;
 mod reference;

@@ -21,6 +21,8 @@ pub(crate) struct Recording {
     pub checkpoints: Vec<Checkpoint>,
     pub activities: Vec<Activity>,
     pub history: Vec<Line>,
+    /// The last step that the user has begun.
+    pub last_step: usize,
     /// The longest quiet time that a change has ended.
     pub longest_pause: Duration,
     pub is_injected: bool,

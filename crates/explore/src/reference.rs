@@ -23,12 +23,32 @@ pub(crate) struct Reference {
     pub runs: RecursiveRwLock<Vec<Recording>>,
     /// For each step, a run of its `alternative`, once one was needed.
     alternatives: Vec<Mutex<Option<Recording>>>,
+    /// The same steps followed by a probe, which gets no faults.
+    probed: Option<Box<Reference>>,
 }
 
 impl Reference {
     pub fn new(sequence: Sequence, runs: Vec<Recording>) -> Reference {
         let alternatives = sequence.actions.iter().map(|_| Mutex::default()).collect();
-        Reference { sequence, runs: RecursiveRwLock::new(runs), alternatives }
+        Reference { sequence, runs: RecursiveRwLock::new(runs), alternatives, probed: None }
+    }
+
+    /// Returns the reference whose steps a perturbed run takes.
+    pub fn with_probe(&self) -> &Reference {
+        self.probed.as_deref().unwrap_or(self)
+    }
+
+    /// Stores the reference with a probe. Its runs have hurried through the shared steps, so it takes their timing over.
+    pub fn set_probed(&mut self, mut probed: Reference) {
+        let own = self.runs.get_mut();
+        let longest_pause = own.iter().map(|run| run.longest_pause).max().unwrap_or_default();
+        let first = &mut probed.runs.get_mut()[0];
+        first.longest_pause = first.longest_pause.max(longest_pause);
+        for (hurried, watched) in first.activities.iter_mut().zip(&own[0].activities) {
+            hurried.rest = watched.rest;
+            hurried.settled_at = watched.settled_at;
+        }
+        self.probed = Some(Box::new(probed));
     }
 
     /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them, but not

@@ -79,6 +79,11 @@ impl Finding {
         if run.symptoms.iter().all(Symptom::is_in_status) && replay.perturbation.iter().any(|it| it.fault.restarts()) {
             history.push("if this status is the right one, it is outdated unless the operator restarts".to_owned());
         }
+        let is_later = replay.perturbation.as_ref().is_some_and(|it| it.last_step() < run.last_step);
+        let last_change = run.activities.iter().rfind(|activity| !activity.user_writes.is_empty());
+        if is_later && last_change.is_some_and(|activity| activity.writes.is_empty()) {
+            history.push("the operator changes nothing in this step, so the fault may have stopped it".to_owned());
+        }
         history.extend(refusal(&run).filter(|_| replay.perturbation.is_none()));
         let ignore = run.symptoms.first().and_then(Symptom::ignore_pattern);
         Finding { summary, symptoms: run.symptoms.clone(), history, also_if: Vec::new(), ignore, replay, run }
@@ -101,11 +106,12 @@ impl Finding {
         for entry in fs::read_dir(self.trace())? {
             let path = entry?.path();
             if path.to_string_lossy().ends_with(".trace.jsonl") {
-                write_lines(&path, &read_lossy(&path)?, |line| mask_record(line, secrets, passwords))?;
+                fs::write(&path, map_lines(&read_lossy(&path)?, |line| mask_record(line, secrets, passwords)))?;
             }
         }
         let log = read_lossy(&self.log())?;
-        write_lines(&self.log(), &mask_blocks(secrets, &log), |line| passwords.mask(&secrets.redact(line)))
+        let lines = map_lines(&mask_blocks(secrets, &log), |line| secrets.redact(line));
+        fs::write(self.log(), passwords.mask(&secrets.without_fragments(&lines)))
     }
 
     /// Returns the directory of the run's trace, which exists as long as the finding.
@@ -123,8 +129,8 @@ fn read_lossy(path: &Path) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&fs::read(path)?).into_owned())
 }
 
-fn write_lines(path: &Path, text: &str, rewrite: impl Fn(&str) -> String) -> io::Result<()> {
-    fs::write(path, String::from_iter(text.lines().map(|line| rewrite(line) + "\n")))
+fn map_lines(text: &str, rewrite: impl Fn(&str) -> String) -> String {
+    text.lines().map(|line| rewrite(line) + "\n").collect()
 }
 
 /// Masks the values and messages in one line of a trace. Names lose only `passwords`, because the timeline joins

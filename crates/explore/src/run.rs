@@ -79,6 +79,8 @@ pub(crate) struct Guide {
 #[derive(Clone, Copy)]
 pub(crate) struct Trial<'a> {
     pub perturbation: &'a Perturbation,
+    /// The last step before the probe.
+    pub last_step: usize,
     /// Returns whether a symptom is known to last, so that the run need not wait for a recovery.
     pub is_known: &'a dyn Fn(&Symptom) -> bool,
     /// The Secrets that the earlier version has rendered in another run of an upgrade.
@@ -104,9 +106,9 @@ struct Hold {
 impl Runner<'_> {
     /// Runs the steps on this thread.
     pub fn run(&self, actions: &[Action], guide: Option<&Guide>, trial: Option<Trial<'_>>) -> Result<Recording, Error> {
-        let restarts = trial.is_some_and(|trial| trial.perturbation.fault.restarts());
-        let hold = Hold { step: actions.len(), time: self.scenario.timing.settle };
-        self.record(actions, guide, trial, if restarts { hold } else { Hold::default() }, None)
+        let restart = trial.filter(|trial| trial.perturbation.fault.restarts());
+        let hold = restart.map(|trial| Hold { step: trial.last_step, time: self.scenario.timing.settle });
+        self.record(actions, guide, trial, hold.unwrap_or_default(), None)
     }
 
     /// Runs the steps without a fault, and gives the operator `--patience` to finish one of them.
@@ -183,6 +185,7 @@ impl Runner<'_> {
                 activities,
                 log_watch: LogWatch::default(),
                 webhook_calls: Calls::default(),
+                last_step: 0,
                 deleted_child: None,
                 hints: Vec::new(),
             };
@@ -222,6 +225,7 @@ impl Runner<'_> {
                 checkpoints: run.checkpoints,
                 activities: run.activities,
                 history,
+                last_step: run.last_step,
                 longest_pause: run.clock.longest_pause,
                 is_injected,
                 unserved_webhooks,
@@ -277,6 +281,8 @@ struct Run<'a> {
     setup: Checkpoint,
     checkpoints: Vec<Checkpoint>,
     activities: Vec<Activity>,
+    /// The last step that the user has begun.
+    last_step: usize,
     /// The object that the fault has deleted.
     deleted_child: Option<Id>,
     hints: Vec<Symptom>,
@@ -378,6 +384,7 @@ impl Run<'_> {
     }
 
     async fn begin(&mut self, step: usize) -> Result<(), Stop> {
+        self.last_step = step;
         match step.checked_sub(1) {
             Some(index) => self.user.enqueue(step, self.actions[index].after(self.actions[..index].last())),
             None => self.start_operator().await?,
@@ -552,16 +559,18 @@ impl Run<'_> {
             // The next change of a periodic task would never leave enough time.
             let has_resumed = run.cluster.interceptor.state().activity.settled_at.is_some();
             let hold = if has_resumed { hold.min(run.timing().settle) } else { hold };
-            // The operator may still stop the Pods of a claim that it has deleted.
-            let hold = if run.deleted_claims_in_use().is_empty() { hold } else { hold.max(run.timing().patience) };
+            // The operator may still stop the Pods of a claim that it has deleted, or renew a watch after a backoff.
+            let is_complete = run.deleted_claims_in_use().is_empty() && run.unwatched().is_empty();
+            let hold = if is_complete { hold } else { hold.max(run.timing().patience) };
             let Some(guide) = guide else { return run.clock.quiet >= run.timing().settle.max(hold) };
             let revision = Some(run.cluster.interceptor.state().journal.revision());
             if judged != revision {
                 (verdict, judged) = (run.judge(guide, steps.clone(), &before), revision);
             }
             // The expected state does not show whether a failed request keeps failing.
-            let is_undecided = run.trial.is_none() && run.cluster.interceptor.state().rejections.is_undecided();
-            let hold = if is_undecided { hold.max(run.timing().settle) } else { hold };
+            let is_undecided =
+                run.log_watch.is_undecided() || run.cluster.interceptor.state().rejections.is_undecided();
+            let hold = if is_undecided && run.trial.is_none() { hold.max(run.timing().settle) } else { hold };
             run.clock.quiet >= run.required_quiet(verdict.symptoms.first(), hold)
         })
         .await?;
@@ -572,11 +581,16 @@ impl Run<'_> {
             self.cluster.interceptor.state().journal.remark(Topic::Step, text);
             return Err(Stop::Diverged(deletions));
         }
+        let unwatched = self.unwatched();
         let mut state = self.cluster.interceptor.state();
+        state.activity.unwatched = unwatched;
+        state.expired.clear();
         state.rejections.end_step();
+        if state.is_injected {
+            state.rejections.keep_only_recurring();
+        }
         state.activity.unresolved = state.rejections.unresolved(self.runner.rules.strictness);
         state.activity.failing = self.log_watch.failing();
-        state.activity.failed = self.log_watch.failed();
         state.activity.rest = self.clock.quiet;
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));
@@ -587,6 +601,13 @@ impl Run<'_> {
         }
         self.hints.extend(verdict.hints);
         if self.trial.is_none() || verdict.symptoms.is_empty() { Ok(()) } else { Err(Stop::Diverged(verdict.symptoms)) }
+    }
+
+    /// Returns the resources whose expired watches the operator has yet to renew. One that it has not begun at its start
+    /// may only have waited for an object.
+    fn unwatched(&self) -> BTreeSet<String> {
+        let start = self.activities.first().filter(|_| self.runner.rules.strictness == Strictness::Strict);
+        start.map(|start| &start.watched & &self.cluster.interceptor.state().expired).unwrap_or_default()
     }
 
     /// Returns the claims that the operator has deleted in this step of an undisturbed run, although Pods still use them.
@@ -661,7 +682,8 @@ impl Run<'_> {
     }
 
     async fn wait(&mut self, mut is_done: impl FnMut(&Self) -> bool) -> Result<(), Stop> {
-        (self.clock.elapsed, self.clock.quiet) = (Duration::ZERO, Duration::ZERO);
+        self.clock.elapsed = Duration::ZERO;
+        self.set_quiet(Duration::ZERO);
         loop {
             self.tick().await?;
             if is_done(self) {
@@ -727,9 +749,6 @@ impl Run<'_> {
             return Err(Stop::Diverged(vec![violation]));
         }
         let progress = [state.journal.commits.len(), state.requests.len(), state.awaited.len()];
-        if progress[0] != clock.progress[0] {
-            self.log_watch.note_change();
-        }
         if progress[0] != clock.progress[0] && !self.checkpoints.is_empty() && self.user.current().is_none() {
             if self.trial.is_none() && clock.quiet >= self.runner.scenario.timing.settle {
                 let last = state.journal.commits[..clock.progress[0]].last().map_or(0, |commit| commit.revision);
@@ -738,10 +757,18 @@ impl Run<'_> {
                 clock.longest_pause = clock.longest_pause.max(clock.quiet);
             }
         }
-        clock.quiet = if has_stepped || progress != clock.progress { Duration::ZERO } else { clock.quiet + quiet };
-        state.rejections.set_quiet(clock.quiet);
-        (clock.elapsed, clock.progress) = (clock.elapsed + elapsed, progress);
+        drop(state);
+        let quiet = if has_stepped || progress != clock.progress { Duration::ZERO } else { clock.quiet + quiet };
+        clock.elapsed += elapsed;
+        clock.progress = progress;
+        self.set_quiet(quiet);
         Ok(())
+    }
+
+    fn set_quiet(&mut self, quiet: Duration) {
+        self.clock.quiet = quiet;
+        self.log_watch.set_quiet(quiet);
+        self.cluster.interceptor.state().rejections.set_quiet(quiet);
     }
 
     fn is_watching(&self) -> bool {

@@ -203,6 +203,12 @@ impl Action {
         Ok(action)
     }
 
+    /// Returns the step that deletes the objects which this one applies.
+    pub fn deletion(&self) -> Option<Action> {
+        let Step::Apply(path) = &self.step else { return None };
+        Some(Action { step: Step::Delete(path.clone()), edits: Vec::new(), ..self.clone() })
+    }
+
     /// Returns this step as it is taken after another one.
     pub fn after(&self, previous: Option<&Action>) -> Action {
         let Some(previous) = previous.filter(|previous| previous.step == self.step) else { return self.clone() };
@@ -378,12 +384,11 @@ impl Sequence {
     pub fn with_deletion(&self) -> Option<Sequence> {
         let mut actions = self.actions.clone();
         for action in self.actions.iter().rev() {
-            let Step::Apply(path) = &action.step else { continue };
             let exists = |id: &Id| {
                 actions.iter().rfind(|it| it.declares(id)).is_some_and(|it| matches!(it.step, Step::Apply(_)))
             };
             if action.manifests.iter().any(|it| it.id.builtin_kind().is_empty() && exists(&it.id)) {
-                actions.push(Action { step: Step::Delete(path.clone()), edits: Vec::new(), ..action.clone() });
+                actions.extend(action.deletion());
             }
         }
         (actions.len() > self.actions.len()).then(|| Sequence::new(actions, self.actions.len() + 1))
@@ -410,7 +415,7 @@ impl Sequence {
         for (index, action) in self.actions.iter().enumerate() {
             let Step::Apply(path) = &action.step else { continue };
             let ending = match self.actions[..index].iter().rfind(|earlier| earlier.overlaps(action)) {
-                None => vec![Action { step: Step::Delete(path.clone()), ..action.clone() }, action.clone()],
+                None => action.deletion().into_iter().chain([action.clone()]).collect(),
                 Some(earlier) if matches!(&earlier.step, Step::Apply(other) if other != path) => vec![earlier.clone()],
                 Some(_) => continue,
             };

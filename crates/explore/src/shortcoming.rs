@@ -18,6 +18,8 @@ pub(crate) enum Shortcoming<'a> {
     Failing { name: &'a str, awaits_pods: bool },
     /// A custom resource was not ready after any step.
     Unready { id: &'a Id, awaits_pods: bool },
+    /// The operator no longer watches a resource.
+    Unwatched(&'a str),
     /// The operator has no object of its own.
     Childless,
 }
@@ -28,6 +30,7 @@ impl fmt::Display for Shortcoming<'_> {
             Shortcoming::Rejected(request) => write!(f, "the server rejected {request}"),
             Shortcoming::Failing { name, .. } => write!(f, "the log has a recurring \"Reconciler error\" for {name:?}"),
             Shortcoming::Unready { id, .. } => write!(f, "{id} never became ready"),
+            Shortcoming::Unwatched(resource) => write!(f, "the operator does not watch {resource} again"),
             Shortcoming::Childless => f.write_str("the operator created no object"),
         }
     }
@@ -41,7 +44,9 @@ pub(crate) fn of<'a>(course: Course<'a>, rules: &Rules) -> BTreeSet<Shortcoming<
     let unready = never_ready(course.checkpoints, rules.strictness).into_iter();
     let unready = unready.map(|id| Shortcoming::Unready { id, awaits_pods: awaits_pods(&id.name) });
     let childless = course.children().is_empty().then_some(Shortcoming::Childless);
-    rejected.chain(failing).chain(unready).chain(childless).collect()
+    let unwatched = course.activities.last().into_iter().flat_map(|last| &last.unwatched);
+    let unwatched = unwatched.map(|resource| Shortcoming::Unwatched(resource));
+    rejected.chain(failing).chain(unready).chain(unwatched).chain(childless).collect()
 }
 
 /// Returns the custom resources whose reconciliation has stopped in the last step, although their status does not report

@@ -55,6 +55,8 @@ pub(crate) struct State {
     pub requests: BTreeSet<String>,
     /// The resources that the operator has yet to watch, after a start or an expiry.
     pub awaited: BTreeSet<String>,
+    /// The resources whose watches a fault has ended, and that the operator has not watched since.
+    pub expired: BTreeSet<String>,
     pub uses_kopf: bool,
     pub rejections: Rejections,
 }
@@ -93,6 +95,7 @@ impl Interceptor {
                 is_cut_off,
                 requests,
                 awaited,
+                expired: BTreeSet::new(),
                 uses_kopf,
                 rejections,
             }),
@@ -231,6 +234,7 @@ impl Interceptor {
             return response;
         }
         self.state().awaited.remove(&info.resource);
+        self.state().expired.remove(&info.resource);
         self.state().activity.watched.insert(info.resource.clone());
         response.map(|body| {
             let watch = HeldWatch { interceptor: self.clone(), resource: info.resource.clone(), request, user, body };
@@ -371,6 +375,7 @@ impl HeldWatch {
         let expires = watches.wait_for(|it| !it.holds(resource)).await.is_ok_and(|it| *it == Watches::Expired);
         if expires {
             interceptor.state().awaited.insert(self.resource.clone());
+            interceptor.state().expired.insert(self.resource.clone());
             self.request.extensions_mut().insert(interceptor.expired_watch.clone());
             self.body = interceptor.forward(self.request.clone(), self.user.clone()).await.into_body();
         }

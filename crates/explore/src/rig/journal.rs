@@ -149,6 +149,8 @@ pub(crate) struct Activity {
     pub attempts: usize,
     /// The resources that the operator began to watch.
     pub watched: BTreeSet<String>,
+    /// Those that it had watched since its start, but no longer did when the step ended, because a watch has expired.
+    pub unwatched: BTreeSet<String>,
     /// The resources of which it received events.
     pub notified: BTreeSet<String>,
     /// The resources that it listed with `resourceVersion=0`, which permits a stale result.
@@ -159,8 +161,6 @@ pub(crate) struct Activity {
     pub unresolved: BTreeSet<Rejection>,
     /// The names of the resources whose reconciliation kept failing when the step ended.
     pub failing: BTreeSet<String>,
-    /// Those whose reconciliation has failed at least once since the last change of the step.
-    pub failed: BTreeSet<String>,
     /// How long the last state of the step has lasted.
     pub rest: Duration,
     /// The revision of a state that has changed again although it had lasted for `--settle`.

@@ -1,20 +1,21 @@
 //! Follows the operator's log for the failures that controller-runtime catches, which show in no request.
 
+use super::streak::Streak;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
-
-/// The number of failures in a row from which a reconciliation counts as failing for good. A stale cache causes fewer.
-const RETRIES: usize = 4;
+use std::time::Duration;
 
 #[derive(Default)]
 pub(crate) struct LogWatch {
     /// The length of the complete lines that were read.
     offset: u64,
     pub has_panicked: bool,
-    /// The number of failed reconciliations since the last change in the cluster, by the name of their resource.
-    failures: BTreeMap<String, usize>,
+    /// The failed reconciliations, by the name of their resource.
+    failures: BTreeMap<String, Streak>,
+    /// The operator's idle time since the last change.
+    quiet: Duration,
 }
 
 /// A line in which controller-runtime reports a failed reconciliation.
@@ -56,23 +57,27 @@ impl LogWatch {
     fn read(&mut self, line: &str) {
         self.has_panicked |= line.contains("Observed a panic");
         if let Some(ReconcilerError { name, .. }) = ReconcilerError::parse(line) {
-            *self.failures.entry(name.to_owned()).or_default() += 1;
+            let streak = Streak::extend(self.failures.get(name).copied(), self.quiet);
+            self.failures.insert(name.to_owned(), streak);
         }
     }
 
-    /// Forgets the failures so far, because the cluster has changed.
-    pub fn note_change(&mut self) {
-        self.failures.clear();
+    /// Sets the operator's idle time since the last change, which is zero right after one.
+    pub fn set_quiet(&mut self, quiet: Duration) {
+        self.quiet = quiet;
+        if quiet.is_zero() {
+            self.failures.clear();
+        }
     }
 
-    /// Returns the names of the resources whose reconciliation has failed at least once since the last change.
-    pub fn failed(&self) -> BTreeSet<String> {
-        self.failures.keys().cloned().collect()
+    /// Returns whether a failure since the last change may still turn out to recur.
+    pub fn is_undecided(&self) -> bool {
+        self.failures.values().any(|streak| !streak.recurs(self.quiet))
     }
 
     /// Returns the names of the resources whose reconciliation keeps failing.
     pub fn failing(&self) -> BTreeSet<String> {
-        self.failures.iter().filter(|(_, count)| **count >= RETRIES).map(|(name, _)| name.clone()).collect()
+        self.failures.iter().filter(|(_, streak)| streak.recurs(self.quiet)).map(|(name, _)| name.clone()).collect()
     }
 }
 
@@ -90,19 +95,30 @@ mod tests {
     }
 
     #[test]
-    fn only_repeated_failures_since_the_last_change_count() {
+    fn only_a_failure_that_keeps_recurring_at_rest_counts() {
         for line in [
             r#"ERROR Reconciler error {"Db": {"name":"a","namespace":"b"}, "error": "c"}"#,
             r#"{"msg":"Reconciler error","name":"a"}"#,
             r#"E0102 "Reconciler error" err="c" namespace="b" name="a""#,
         ] {
-            let mut watch = LogWatch::default();
-            (1..RETRIES).for_each(|_| watch.read(line));
-            assert!(watch.failing().is_empty() && watch.failed().contains("a"));
-            watch.read(line);
-            assert_eq!(Vec::from_iter(watch.failing()), ["a"], "{line}");
-            watch.note_change();
-            assert!(watch.failing().is_empty());
+            // Each `x` is a failure, each `.` is 100ms of idle time, and `!` is a change.
+            for (events, is_failing) in [
+                ("x.x..x....x.......", true),
+                ("x..........x.....", true),
+                ("xxxxxx.x.", false),
+                ("x...x.........", false),
+                ("x...x!.", false),
+            ] {
+                let mut watch = LogWatch::default();
+                for event in events.chars() {
+                    match event {
+                        'x' => watch.read(line),
+                        '!' => watch.set_quiet(Duration::ZERO),
+                        _ => watch.set_quiet(watch.quiet + Duration::from_millis(100)),
+                    }
+                }
+                assert_eq!(watch.failing().contains("a"), is_failing, "{events} {line}");
+            }
         }
     }
 }

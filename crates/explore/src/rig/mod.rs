@@ -10,6 +10,7 @@ mod products;
 mod read_back;
 mod rejections;
 mod secrets;
+mod streak;
 mod user;
 mod webhooks;
 

@@ -1,5 +1,6 @@
 //! Decides which requests of the operator never succeed.
 
+use super::streak::Streak;
 use crate::checks::Strictness;
 use crate::state::{flatten, is_within, text};
 use apiserver::request::Verb;
@@ -9,8 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-/// The idle time within which the operator's cache has received a change.
-const CACHE_LAG: Duration = Duration::from_millis(200);
 /// The fields of a patch that only select its object.
 const IDENTITY: [&str; 6] =
     [".apiVersion", ".kind", ".metadata.name", ".metadata.namespace", ".metadata.resourceVersion", ".metadata.uid"];
@@ -71,7 +70,7 @@ struct Purpose {
 #[derive(Default)]
 pub(crate) struct Rejections {
     failures: BTreeMap<Purpose, Vec<Failure>>,
-    /// The operator's idle time since the last change. Unlike a number of retries, it does not depend on the load.
+    /// The operator's idle time since the last change.
     quiet: Duration,
 }
 
@@ -89,8 +88,7 @@ struct Failure {
     is_persistent: bool,
     /// Whether it has occurred in the present step, and may recur.
     is_recent: bool,
-    /// The times of the first and the last attempt since the last change.
-    streak: Option<(Duration, Duration)>,
+    streak: Option<Streak>,
 }
 
 impl Attempt<'_> {
@@ -160,12 +158,14 @@ impl Rejections {
     pub fn end_step(&mut self) {
         for failure in self.failures.values_mut().flatten() {
             failure.is_recent = false;
-            if let Some((first, last)) = failure.streak.take() {
-                // An exponential backoff waits about as long as all its earlier retries took.
-                let span = last.saturating_sub(first);
-                failure.is_persistent |= span >= CACHE_LAG && self.quiet.saturating_sub(last) <= span * 2;
-            }
+            failure.is_persistent |= failure.streak.take().is_some_and(|streak| streak.recurs(self.quiet));
         }
+    }
+
+    /// Stops counting the rejections so far that have not recurred. After a fault, a correct operator can send a request
+    /// that is rejected once, and that it no longer needs afterwards.
+    pub fn keep_only_recurring(&mut self) {
+        self.failures.values_mut().flatten().for_each(|failure| failure.is_open = false);
     }
 
     /// Returns the requests whose purpose no later request has achieved.
@@ -181,7 +181,7 @@ impl Rejections {
         let failures = self.failures.entry(attempt.purpose()).or_default();
         let index = failures.iter().position(|other| other.rejection == rejection && other.fields == fields);
         let earlier = index.map(|index| failures.swap_remove(index));
-        let first = earlier.as_ref().and_then(|failure| failure.streak).map_or(self.quiet, |(first, _)| first);
+        let streak = Streak::extend(earlier.as_ref().and_then(|failure| failure.streak), self.quiet);
         failures.push(Failure {
             rejection,
             fields,
@@ -191,7 +191,7 @@ impl Rejections {
             is_open: attempt.is_rejected(),
             is_persistent: earlier.is_some_and(|failure| failure.is_persistent),
             is_recent: true,
-            streak: Some((first, self.quiet)),
+            streak: Some(streak),
         });
     }
 
@@ -273,6 +273,15 @@ mod tests {
             ("create:409 ... create:409", false),
         ] {
             assert_eq!(is_unresolved(words), expected, "{words}");
+        }
+    }
+
+    #[test]
+    fn a_fault_excuses_only_a_rejection_that_does_not_recur() {
+        for (words, expected) in [("a:422 ...", 0), ("a:500 ...", 0), ("a:422 ... a:422 ...", 1)] {
+            let mut rejections = parse(words);
+            rejections.keep_only_recurring();
+            assert_eq!(rejections.unresolved(Strictness::Strict).len(), expected, "{words}");
         }
     }
 

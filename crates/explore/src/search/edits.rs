@@ -4,12 +4,13 @@ use super::follow_ups::{Addition, added_objects};
 use super::history::{Comparison, Failure, History, Judgement, SAMPLES};
 use crate::edit::{Edit, to_json};
 use crate::generate::{self, Candidate};
+use crate::probe::EffectiveEdit;
 use crate::recording::Recording;
 use crate::reference;
 use crate::report::last_error;
 use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Id, Object, Symptom};
+use crate::state::{Id, Object};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, evidence, inputs, shortcoming, workloads};
 use std::collections::BTreeSet;
@@ -46,19 +47,29 @@ struct Tried {
     turnover: Vec<BTreeSet<(Id, bool)>>,
     /// The resource of each object that the operator writes after the edit, other than the edited ones.
     written: Vec<String>,
+    /// All the objects that it writes after the edit.
+    objects: BTreeSet<Id>,
     /// The objects that the operator adds after the edit, if that step is right.
     added: Vec<Arc<Object>>,
 }
 
 impl From<Coverage> for Tried {
     fn from(coverage: Coverage) -> Tried {
-        Tried { coverage, turnover: Vec::new(), written: Vec::new(), added: Vec::new() }
+        Tried { coverage, turnover: Vec::new(), written: Vec::new(), objects: BTreeSet::new(), added: Vec::new() }
     }
 }
 
+/// The parts of the tried edits that the faults need.
+#[derive(Default)]
+pub(super) struct Edited {
+    /// The sequences that get faults.
+    pub sequences: Vec<Sequence>,
+    pub effective: Vec<EffectiveEdit>,
+}
+
 impl History<'_> {
-    /// Tries the selected edits, and if `deletes` is set, a deletion after each. Returns the sequences that get faults.
-    pub fn try_edits(&self, deletes: bool) -> Result<Vec<Sequence>, Error> {
+    /// Tries the selected edits, and if `deletes` is set, a deletion after each.
+    pub fn try_edits(&self, deletes: bool) -> Result<Edited, Error> {
         let search = self.search;
         let mut cases = self.cases();
         for Case { candidate, .. } in &cases {
@@ -88,9 +99,18 @@ impl History<'_> {
         }
         let right = cases.iter().zip(&tried).filter(|(_, result)| deletes && !result.turnover.is_empty());
         search.in_parallel(&Vec::from_iter(right), |(case, _)| self.try_deletion(case))?;
-        let sequences = self.sequences(&cases, &tried)?;
+        let edited = Edited { sequences: self.sequences(&cases, &tried)?, effective: self.effective(&cases, &tried) };
         self.try_follow_ups(cases, tried)?;
-        Ok(sequences)
+        Ok(edited)
+    }
+
+    fn effective(&self, cases: &[Case], tried: &[Tried]) -> Vec<EffectiveEdit> {
+        let applied = cases.iter().zip(tried).filter(|(_, result)| result.coverage == Coverage::Applied);
+        let edits = applied.filter_map(|(case, result)| {
+            let sample = self.given.sequence.actions[case.sample].step.clone();
+            Some(EffectiveEdit { sample, edit: case.candidate.edit.clone()?, written: result.objects.clone() })
+        });
+        edits.collect()
     }
 
     fn try_cases(&self, cases: &[Case]) -> Result<Vec<Tried>, Error> {
@@ -251,24 +271,25 @@ impl History<'_> {
         } else {
             self.search.note_missing_references(&run);
         }
-        self.doubt_switch(case, &actions[..actions.len() - 1], &run)?;
+        self.doubt_silent_stop(case, &actions[..actions.len() - 1], &run)?;
         let steps = (actions.len() - 1..).take(right_steps);
         let writes = run.activities.get(actions.len() - 1).into_iter().flat_map(|activity| &activity.writes);
-        let others = writes.filter(|write| !actions[case.sample].declares(&write.id));
+        let others = writes.clone().filter(|write| !actions[case.sample].declares(&write.id));
         let written = BTreeSet::from_iter(others.map(|write| (&write.resource, &write.id)));
         Ok(Tried {
             coverage,
             turnover: steps.map(|step| reference::turnover(&run, step)).collect(),
             written: written.into_iter().map(|(resource, _)| resource.clone()).collect(),
+            objects: writes.map(|write| write.id.clone()).collect(),
             added: if right_steps > 0 { added_objects(&run, actions.len() - 1) } else { Vec::new() },
         })
     }
 
-    /// Records a doubt if the last of some steps sets a switch that silently stops the operator or its Pods. A new cluster
-    /// fails in the same way, so no comparison shows that, and the value is one that the CRD offers.
-    fn doubt_switch(&self, case: &Case, actions: &[Action], run: &Recording) -> Result<(), Error> {
+    /// Records a doubt if the last of some steps is an edit that the CRD offers, and silently stops the operator or its
+    /// Pods. A new cluster fails in the same way, so no comparison shows that.
+    fn doubt_silent_stop(&self, case: &Case, actions: &[Action], run: &Recording) -> Result<(), Error> {
         let (Some(course), Some(action)) = (run.until(actions.len()), actions.last()) else { return Ok(()) };
-        if !case.candidate.is_switch || case.is_guess() {
+        if !case.candidate.is_offered || case.is_guess() {
             return Ok(());
         }
         let (fresh, has_failed) = (self.fresh_state(actions)?, self.fails_silently_when_new(actions)?);
@@ -283,7 +304,7 @@ impl History<'_> {
             let error = last_error(run, &id.name).map(|error| format!(" ({error})")).unwrap_or_default();
             let message = format!(
                 "the operator no longer reconciles {id} after `{action}`{error}, and reports no problem in its status; \
-                support that value, reject it in the CRD, or report it in a condition"
+                support that change, reject it in the CRD, or report it in a condition"
             );
             self.search.doubt(Some(Limit::NeverReady), message);
         }
@@ -368,7 +389,8 @@ impl History<'_> {
             Some(symptom) if symptom.is_rejected_step() && completed > edit_step => {
                 self.search.outcome.lock().hints.insert(format!("`{}` cannot be reverted", actions[edit_step - 1]));
             }
-            Some(symptom) => return Ok((self.judge_failure(&actions[..completed], run, symptom)?, 0)),
+            Some(symptom) if self.confirm(&actions[..completed], run, symptom)? => return Ok((Coverage::Finding, 0)),
+            Some(_) => return Ok((Coverage::Inconclusive, 0)),
             None => {}
         }
         let has_effect =
@@ -384,28 +406,18 @@ impl History<'_> {
                 Some(Judgement::Finding) => return Ok((Coverage::Finding, right_steps)),
                 Some(Judgement::Inconclusive) => coverage = Coverage::Inconclusive,
                 Some(Judgement::Impossible(Failure { symptoms, unresolved })) => {
-                    match symptoms.first().filter(|it| !it.is_rejected_step()) {
-                        Some(symptom) => {
-                            let mut direct = actions[..edit_step - 1 - usize::from(!case.earlier.is_empty())].to_vec();
-                            direct[case.sample] = actions[step - 1].clone();
-                            return Ok((self.judge_failure(&direct, run, symptom)?, 0));
-                        }
-                        // The revert must still repair what the edit has broken.
-                        None => {
-                            let shared = run.activities.get(step - 1);
-                            self.search.note_rejections(&inputs::fresh(&actions[..step]), &unresolved, shared);
-                            coverage = Coverage::Inconclusive;
-                        }
+                    if self.confirm_in_new_cluster(&actions[..step], run, &symptoms)? {
+                        return Ok((Coverage::Finding, 0));
                     }
+                    let shared = run.activities.get(step - 1);
+                    self.search.note_rejections(&inputs::fresh(&actions[..step]), &unresolved, shared);
+                    // The revert must still repair what the edit has broken.
+                    coverage = Coverage::Inconclusive;
                 }
             }
             right_steps += usize::from(coverage != Coverage::Inconclusive);
         }
         Ok((coverage, right_steps))
-    }
-
-    fn judge_failure(&self, actions: &[Action], run: &Recording, symptom: &Symptom) -> Result<Coverage, Error> {
-        Ok(if self.confirm(actions, run, symptom)? { Coverage::Finding } else { Coverage::Inconclusive })
     }
 
     fn cover(&self, candidate: &Candidate, coverage: Coverage) {

@@ -179,6 +179,9 @@ impl<'a> History<'a> {
             match self.judge(actions, &runs[0], comparison)? {
                 Judgement::Finding => return Ok(Some(actions.len())),
                 Judgement::Impossible(Failure { symptoms, .. }) => {
+                    if self.confirm_in_new_cluster(actions, &runs[0], &symptoms)? {
+                        continue;
+                    }
                     let cause = symptoms.first().map(|symptom| format!(": {symptom}")).unwrap_or_default();
                     let message = format!(
                         "the state after `{steps}` was not compared, because a new cluster fails with its manifests{cause}"
@@ -368,6 +371,19 @@ impl<'a> History<'a> {
             search.outcome.lock().report.findings.push(Finding::new(replay, run));
         }
         Ok(true)
+    }
+
+    /// Reports the failure of a new cluster with the last manifests of some steps, if the operator causes it again.
+    pub fn confirm_in_new_cluster(
+        &self,
+        actions: &[Action],
+        run: &Recording,
+        symptoms: &[Symptom],
+    ) -> Result<bool, Error> {
+        let Some(symptom) = symptoms.first().filter(|symptom| !symptom.is_rejected_step()) else { return Ok(false) };
+        // A replay file names whole files.
+        let whole = |part: &Action| actions.iter().rfind(|it| it.step == part.step && it.edits == part.edits).cloned();
+        self.confirm(&Vec::from_iter(inputs::fresh(actions).iter().filter_map(whole)), run, symptom)
     }
 
     /// Runs some steps. Those that the user's own sequence starts with end as soon as their state is reached.

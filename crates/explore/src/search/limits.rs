@@ -50,6 +50,8 @@ impl Search<'_> {
         let is_strict = self.runner.rules.strictness == Strictness::Strict;
         let baseline = reference::guide(&runs, None).baseline;
         self.note_variation(&baseline);
+        // The runs that confirm a divergence are added to this one.
+        self.note_variation(&reference::guide(&reference.with_probe().runs.read(), None).baseline);
         for step in reference.sequence.first_new..=reference.sequence.actions.len() {
             let actions = &reference.sequence.actions[..step];
             runs.iter().for_each(|run| self.note_destruction(actions, run, &baseline));
@@ -338,8 +340,7 @@ impl Search<'_> {
             self.note_earlier_version(reference, run, perturbation.step);
             self.note_missing_references(run);
         }
-        // The errors after any other fault can be its passing effect, and the log does not show their end.
-        if matches!(perturbation.fault, Fault::Upgrade {} | Fault::Restart {}) {
+        if self.runner.rules.strictness == Strictness::Strict {
             self.note_lasting_failures(reference, run, perturbation);
         }
         let mut hinted = self.hinted.lock();
@@ -356,13 +357,17 @@ impl Search<'_> {
         let runs = reference.runs.read();
         let of = |course| shortcoming::of(course, &self.runner.rules);
         let undisturbed = runs.iter().flat_map(|run| (0..run.checkpoints.len()).filter_map(|step| run.until(step)));
-        let known = BTreeSet::from_iter(undisturbed.chain(run.until(perturbation.step)).flat_map(of));
-        // A failure that recurs slowly can reach the threshold only in the longer wait after a fault.
-        let fails_anyway = |name: &str| runs.iter().flat_map(|run| &run.activities).any(|it| it.failed.contains(name));
-        for shortcoming in of(run.course()).difference(&known) {
+        // A fault at rest follows the checkpoint of its step, and any other fault precedes it.
+        let first = perturbation.step + usize::from(perturbation.fault.is_at_rest());
+        let before = first.checked_sub(1).and_then(|step| run.until(step));
+        let known = BTreeSet::from_iter(undisturbed.chain(before).flat_map(of));
+        // A later step can end a failure, but a user may never take one.
+        let after = (first..run.checkpoints.len()).filter_map(|step| run.until(step));
+        for shortcoming in after.flat_map(of).filter(|shortcoming| !known.contains(shortcoming)) {
             let limit = match shortcoming {
                 Shortcoming::Rejected(_) => Limit::Rejected,
-                Shortcoming::Failing { name, awaits_pods: false } if !fails_anyway(name) => Limit::NeverReady,
+                Shortcoming::Failing { awaits_pods: false, .. } => Limit::NeverReady,
+                Shortcoming::Unwatched(_) => Limit::MissingWork,
                 _ => continue,
             };
             self.doubt_once(limit, &format!("{shortcoming} if "), &perturbation.to_string());

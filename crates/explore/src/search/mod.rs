@@ -1,9 +1,11 @@
-//! Schedules the runs, confirms divergences and groups them.
+//! Prepares an exploration, and takes it through its stages.
 
 mod edits;
+mod faults;
 mod follow_ups;
 mod history;
 mod limits;
+mod probes;
 mod samples;
 mod tolerated;
 
@@ -12,26 +14,22 @@ use crate::deadline::Deadline;
 use crate::evidence::{is_setback, never_ready};
 use crate::inputs;
 use crate::invariant::Invariant;
-use crate::perturbation::{Fault, Perturbation};
-use crate::plan::plan;
 use crate::pool::{self, Meter};
-use crate::priority::{self, Planned};
 use crate::project::{self, Project};
 use crate::recording::Recording;
 use crate::reference::{self, Reference, stuck_deletions};
-use crate::report::{last_request, missing_crds, unusable};
+use crate::report::{missing_crds, unusable};
 use crate::rig::{Certificate, remove_ca_bundles};
-use crate::run::{Runner, Trial};
+use crate::run::Runner;
 use crate::scenario::{Action, Sequence};
-use crate::state::{Object, Rules, Symptom};
+use crate::state::{Rules, Symptom};
 use crate::verdict::{Extras, shortfall};
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
+use edits::Edited;
 use history::History;
 use parking_lot::Mutex;
 use samples::left_out;
 use std::collections::BTreeSet;
-use std::mem::discriminant;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -40,8 +38,6 @@ use std::time::{Duration, Instant};
 const REFERENCES: usize = 3;
 /// How often a run is tried if its fault is not injected, or if its divergence does not repeat.
 const ATTEMPTS: usize = 2;
-/// How often a replay tries a restart. Two items keep their order in all of them once in 256 times.
-const RESTARTS: usize = 8;
 
 /// The extent of an exploration.
 pub struct Options<'a> {
@@ -330,8 +326,8 @@ impl Search<'_> {
             let mut checked = references.iter().zip(&wrong_steps);
             checked.any(|(reference, wrong)| deletion.is_prefix_of(&reference.sequence) && wrong.is_none())
         });
-        let edited = if self.checks.edits > 0 { history.try_edits(deletes)? } else { Vec::new() };
-        let edited = self.references_of_edits(&edited, &references[0])?;
+        let edited = if self.checks.edits > 0 { history.try_edits(deletes)? } else { Edited::default() };
+        let of_edits = self.references_of_edits(&edited.sequences, &references[0])?;
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
             // A fault that repairs the wrong state would be blamed for the difference.
             if let Some(step) = step.filter(|_| !matches!(self.options.scope, Scope::Replay(_))) {
@@ -342,7 +338,9 @@ impl Search<'_> {
                 reference.cut_at(step);
             }
         }
-        references.extend(edited);
+        references.extend(of_edits);
+        *stage = Stage::References;
+        self.add_probes(references, &edited.effective)?;
         self.perturb_all(references)
     }
 
@@ -374,9 +372,18 @@ impl Search<'_> {
 
     /// Records the undisturbed runs of a sequence. If they fail, that is an error, a finding or a warning.
     fn reference(&self, sequence: Sequence, given: Option<&Reference>) -> Result<Option<Reference>, Error> {
+        let runs = self.record(&sequence, given)?;
+        self.reference_of_runs(sequence, runs, given)
+    }
+
+    fn reference_of_runs(
+        &self,
+        sequence: Sequence,
+        runs: Vec<Recording>,
+        given: Option<&Reference>,
+    ) -> Result<Option<Reference>, Error> {
         let is_given = sequence.first_new == 0;
-        let (runs, mut failures): (Vec<_>, Vec<_>) =
-            self.record(&sequence, given)?.into_iter().partition(|run| run.symptoms.is_empty());
+        let (runs, mut failures): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.symptoms.is_empty());
         let Some(run) = failures.pop() else {
             let is_idle = |run: &&Recording| run.activities.iter().skip(1).all(|it| it.writes.is_empty());
             return match runs.iter().find(is_idle).filter(|_| is_given) {
@@ -476,200 +483,6 @@ impl Search<'_> {
         Ok(runs)
     }
 
-    fn perturb_all(&self, references: &[Reference]) -> Result<(), Error> {
-        let mut planned = Vec::new();
-        for reference in references {
-            let new = plan(&reference.runs.read(), self.checks).into_iter().filter(|(_, it)| reference.includes(it));
-            planned.extend(new.map(|(rank, perturbation)| (rank, reference, perturbation)));
-        }
-        if self.checks.edits > 0 {
-            let cases = planned.iter().map(|(rank, reference, perturbation)| Planned {
-                rank: *rank,
-                is_extra: reference.sequence.is_extra(perturbation.last_step()),
-                actions: &reference.sequence.actions,
-                perturbation,
-            });
-            let ranks = priority::ranks(&cases.collect::<Vec<_>>());
-            planned.iter_mut().zip(ranks).for_each(|((rank, ..), new)| *rank = new);
-        }
-        planned.sort_by_key(|(rank, ..)| *rank);
-        let mut planned: Vec<_> = planned.into_iter().map(|(_, reference, it)| (reference, it)).collect();
-        if let (Scope::Replay(replay), [reference]) = (self.options.scope, references) {
-            self.note_missing_work(replay, reference);
-            let Some(recorded) = &replay.perturbation else {
-                let report = &mut self.outcome.lock().report;
-                (report.planned, report.tested) = (1, 1);
-                return Ok(());
-            };
-            // A name with a masked password stands for each one that looks the same.
-            let is_recorded = |it: &Perturbation| it.masked(&self.runner.passwords.lock()) == *recorded;
-            let mut cases = Vec::from_iter(planned.iter().filter(|(_, it)| is_recorded(it)).cloned());
-            if cases.is_empty() {
-                cases.push((reference, recorded.clone()));
-            }
-            self.perturb_each(&cases)?;
-            cases.iter().try_for_each(|(_, case)| self.repeat_restart(reference, case))?;
-            if !self.outcome.lock().report.findings.is_empty() {
-                return Ok(());
-            }
-            if !self.outcome.lock().report.inapplicable.is_empty() {
-                self.warn(format!(
-                    "the recorded case no longer occurs, so check that the operator still does this work: {recorded}"
-                ));
-            }
-            let class = |it: &Perturbation| (it.step, it.early_step, discriminant(&it.fault));
-            let has_similar = planned.iter().any(|(_, it)| class(it) == class(recorded));
-            planned.retain(|(_, it)| {
-                cases.iter().all(|(_, case)| case != it)
-                    && if has_similar { class(it) == class(recorded) } else { it.step == recorded.step }
-            });
-        }
-        if !matches!(self.options.scope, Scope::Replay(_)) {
-            self.note_unused_checks(&planned.iter().map(|(_, it)| &it.fault).collect::<Vec<_>>());
-        }
-        self.perturb_each(&planned)
-    }
-
-    /// Repeats a replayed restart that has passed. The next process may order a Pod template in the same way by chance.
-    fn repeat_restart(&self, reference: &Reference, recorded: &Perturbation) -> Result<(), Error> {
-        let has_workload =
-            reference.runs.read()[0].activities.iter().flat_map(|it| &it.writes).any(|it| it.id.is_workload());
-        let is_open = || {
-            let report = &self.outcome.lock().report;
-            report.findings.is_empty() && report.tested > 0
-        };
-        if has_workload && recorded.fault.restarts() && self.runner.rules.strictness == Strictness::Strict {
-            self.in_parallel(&[(); RESTARTS - 1], |()| Ok(is_open() && self.perturb(reference, recorded)?))?;
-        }
-        Ok(())
-    }
-
-    fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
-        self.outcome.lock().report.planned += planned.len();
-        let time = self.options.time;
-        let last_start = match self.runner.rules.strictness {
-            // The rest of the time is for the perturbations in progress.
-            Strictness::Strict => time - time / 6,
-            // Version 0.4.0 finishes each perturbation that starts in time, and a command line must keep its findings.
-            Strictness::Lenient => {
-                self.runner.deadline.lift();
-                time
-            }
-        };
-        let results = self.in_parallel(planned, |(reference, perturbation)| {
-            let is_extra = reference.sequence.is_extra(perturbation.last_step());
-            if self.started.elapsed() >= last_start {
-                self.extras.lock().not_run += usize::from(is_extra);
-                return Ok(());
-            }
-            let result = self.perturb(reference, perturbation);
-            if result.as_ref().is_err_and(Error::is_out_of_time) {
-                self.unfinished.fetch_add(1, Ordering::Relaxed);
-                return Ok(());
-            }
-            let is_tested = result?;
-            self.extras.lock().tested += usize::from(is_extra && is_tested);
-            if !is_tested && matches!(perturbation.fault, Fault::Upgrade {}) {
-                let message =
-                    format!("the earlier version failed or changed nothing, so this was not tested: {perturbation}");
-                self.doubt(Some(Limit::Incomplete), message);
-            }
-            let report = &mut self.outcome.lock().report;
-            report.tested += usize::from(is_tested);
-            report.inapplicable.extend((!is_tested).then(|| perturbation.to_string()));
-            (self.options.progress)(report);
-            Ok(())
-        });
-        results.map(drop)
-    }
-
-    /// Runs a perturbation and records its finding. Returns false if it could not be injected.
-    fn perturb(&self, reference: &Reference, perturbation: &Perturbation) -> Result<bool, Error> {
-        let actions = &reference.sequence.actions;
-        if let Some(step) = reference.halted(perturbation).into_keys().next() {
-            self.outcome.lock().hints.insert(format!(
-                "the operator reports a problem after `{}`, so the preceding step may stay unfinished if it comes early",
-                actions[step - 1]
-            ));
-        }
-        let attempt = |is_known: &dyn Fn(&Symptom) -> bool, rendered: &[Arc<Object>]| {
-            let guide = reference.guide(&self.runner, perturbation)?;
-            let run = self.runner.run(actions, Some(&guide), Some(Trial { perturbation, is_known, rendered }))?;
-            if let Some(symptom) = run.symptoms.first().filter(|_| !run.is_injected) {
-                self.unrepeated(symptom, "before a fault was injected");
-            }
-            Ok::<_, Error>(run.is_injected.then_some(run))
-        };
-        let is_known =
-            |symptom: &Symptom| group(&mut self.outcome.lock().report, actions, perturbation, symptom).is_some();
-        let inject =
-            |rendered: &[Arc<Object>]| (0..ATTEMPTS).find_map(|_| attempt(&is_known, rendered).transpose()).transpose();
-        let Some(mut run) = inject(&[])? else { return Ok(false) };
-        let circumstance = format!("if {perturbation}");
-        let mut rendered = Vec::new();
-        let loses_secret =
-            |symptom: &Symptom| symptom.is_grave() && symptom.object().is_some_and(|id| id.builtin_kind() == "Secret");
-        if matches!(perturbation.fault, Fault::Upgrade {}) && run.symptoms.iter().any(loses_secret) {
-            // Only a second run of the earlier version shows which of its values are random.
-            rendered = reference::rendered_secrets(&run, perturbation.step);
-            if let Some(second) = self.confirming(&run.symptoms[0], &circumstance, inject(&rendered))? {
-                let samples = reference::rendered_secrets(&second, perturbation.step);
-                if !second.symptoms.is_empty() || reference.loses_only_rendered_values(&run, &samples) {
-                    run = second;
-                }
-            }
-        }
-        let Some(symptom) = run.symptoms.first().cloned() else {
-            self.note_differences(reference, &run, perturbation);
-            return Ok(true);
-        };
-        if !is_known(&symptom) {
-            if let Some(failure) = self.confirming(&symptom, &circumstance, reference.extend(&self.runner))? {
-                self.unrepeated(&failure, "without any fault");
-            }
-            let is_same = |other: &Symptom| other.resembles(&symptom);
-            let repeat =
-                || Ok::<_, Error>(attempt(&is_same, &rendered)?.filter(|run| run.symptoms.iter().any(is_same)));
-            let repeated = (0..ATTEMPTS).find_map(|_| repeat().transpose()).transpose();
-            if self.confirming(&symptom, &circumstance, repeated)?.is_none() {
-                let gravest = run.symptoms.iter().find(|other| other.is_grave()).unwrap_or(&symptom);
-                if reference.has_agreed_by_chance(gravest) {
-                    self.warn(format!("this occurred, but the undisturbed runs vary too: {gravest} {circumstance}"));
-                } else {
-                    // No files are saved for it, so the message has the only clue.
-                    let last = last_request(&run, gravest).map(|request| format!(" (last change: {request})"));
-                    self.unrepeated(gravest, &(circumstance + &last.unwrap_or_default()));
-                }
-                return Ok(true);
-            }
-        }
-        let is_unproved = |symptom: &Symptom| {
-            let expected = &reference.runs.read()[0].checkpoints;
-            run.checkpoints.last().is_some_and(|state| self.is_unproved(symptom, state, expected))
-        };
-        if run.symptoms.iter().all(is_unproved) {
-            self.note_unproved(&symptom, &circumstance);
-            return Ok(true);
-        }
-        if let Some(failure) = reference.failed_alternative(perturbation) {
-            self.warn(format!(
-                "a finding may be false if `{}` comes early, because a run that skips or swaps the preceding step failed: {failure}",
-                actions[perturbation.step]
-            ));
-        }
-        let mut replay = self.replay(actions);
-        replay.perturbation = Some(perturbation.clone());
-        // Without it, the same harm would pass if it came to occur without the fault too.
-        replay.checks.oracles.extend(self.checks.oracles.get(&Oracle::History));
-        replay.children = reference::common_children(&reference.runs.read());
-        let report = &mut self.outcome.lock().report;
-        match group(report, actions, perturbation, &symptom) {
-            Some(finding) => finding.also_if.push(perturbation.to_string()),
-            None => report.findings.push(Finding::new(replay, run)),
-        }
-        Ok(true)
-    }
-
     /// Processes the items in order on `jobs` threads, until one fails. The results have the same order.
     fn in_parallel<T: Sync, R: Send>(
         &self,
@@ -738,18 +551,6 @@ impl Search<'_> {
         let is_serious = symptom.is_grave() || is_strict && (!symptom.is_in_status() || is_setback(symptom, None));
         if is_serious { self.doubt(Some(Limit::Unrepeated), message) } else { self.warn(message) }
     }
-}
-
-/// Returns the finding that probably has the same cause.
-fn group<'r>(
-    report: &'r mut Report,
-    actions: &[Action],
-    perturbation: &Perturbation,
-    symptom: &Symptom,
-) -> Option<&'r mut Finding> {
-    report.findings.iter_mut().find(|finding| {
-        finding.replay.is_related(actions, &perturbation.fault) && symptom.is_explained_by(&finding.symptoms)
-    })
 }
 
 #[cfg(test)]
