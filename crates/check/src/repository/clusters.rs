@@ -31,10 +31,9 @@ pub(super) fn independent(mut roots: Vec<Root>, nodes: &[Node]) -> Vec<Root> {
         node.build.covered.iter().for_each(|file| readers.entry(file).or_default().push(node.root));
     }
     let mut dropped = HashSet::new();
-    let copies: HashSet<usize> = roots.iter().filter(|root| root.is_copy).map(|root| root.node).collect();
     for root in roots.iter().rev().filter(|root| !root.is_named) {
         let mut others = readers.get(&root.file).into_iter().flatten().filter(|other| nodes[**other].file != root.file);
-        if others.any(|other| !dropped.contains(other) && (root.is_copy || !copies.contains(other))) {
+        if others.any(|other| !dropped.contains(other)) {
             dropped.insert(root.node);
         }
     }
@@ -55,7 +54,7 @@ pub(super) fn directory_name(context: &Context<'_>, file: &Path) -> String {
 }
 
 /// Returns the directory of a root, without the subdirectory that Flux's bootstrap adds.
-pub(super) fn cluster_directory(file: &Path) -> Option<&Path> {
+fn cluster_directory(file: &Path) -> Option<&Path> {
     file.ancestors().skip(1).find(|directory| files::name(directory) != flux::OWN_SOURCE)
 }
 
@@ -273,7 +272,7 @@ impl<'a> Trees<'a> {
             match root.tool {
                 None => false,
                 Some(_) if root.is_named || is_bootstrapped(root) => true,
-                Some(_) if root.is_copy || self.has_left_chart(root) => false,
+                Some(_) if self.has_left_chart(root) => false,
                 Some(Tool::Flux) if parked.contains(&root.node) && !has_outside_parent => false,
                 Some(_) if directories.contains(&root.file.parent()) => true,
                 Some(_) if self.is_left_out(root) => false,

@@ -6,7 +6,7 @@ use super::deployments::Deployments;
 use super::helm::{self, Release};
 use super::paths::canonical;
 use super::sources::{Overlay, Source, Written, tool_of};
-use super::{Build, Built, Context, clusters, flux, snapshot, standalone};
+use super::{Build, Built, Context, clusters, flux, standalone};
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::input::files::Selection;
@@ -33,8 +33,6 @@ pub(super) struct Root {
     pub is_parent: bool,
     /// Whether it includes or deploys the Kustomization of Flux's bootstrap.
     pub is_bootstrap: bool,
-    /// Whether it is a parked copy of another root, whose paths still lead to that root's files.
-    pub is_copy: bool,
     /// The files that its deployers are written to apply, even if a build fails.
     pub deployed: HashSet<PathBuf>,
 }
@@ -184,33 +182,26 @@ impl<'a> Search<'a> {
             let included: HashSet<PathBuf> = candidate.source.inputs().into_iter().collect();
             let manifests = included.iter().flat_map(objects_in);
             let deployers = manifests.filter_map(|it| Some((it, tool_of(it).filter(|tool| *tool != Tool::Helm)?)));
-            let of_flux = deployers.clone().filter(|(_, tool)| *tool == Tool::Flux);
-            let kustomizations = of_flux.map(|(manifest, _)| manifest.name().to_owned()).collect();
             let deployed =
                 deployers.flat_map(|(manifest, tool)| self.deployments.read(manifest, tool).inputs()).collect();
             let has_instance = included.iter().flat_map(objects_in).any(|it| flux::syncs(self.context, it));
-            Reach { included, deployed, kustomizations, has_instance }
+            Reach { included, deployed, has_instance }
         });
         let mut pending: Vec<_> = candidates.into_iter().zip(reach).collect();
-        mark_copies(self.context, &mut pending);
-        let (copies, originals): (Vec<_>, Vec<_>) = pending.into_iter().partition(|(it, _)| it.root.is_copy);
-        for mut pending in [originals, copies] {
-            loop {
-                let covered = self.deployments.covered();
-                pending.retain(|(Candidate { root, .. }, _)| root.is_named || !covered.contains(&root.file));
-                if pending.is_empty() {
-                    break;
-                }
-                for (mut candidate, reach) in take_outermost(&mut pending) {
-                    let root = &mut candidate.root;
-                    root.is_parent = reach.deployed.iter().any(|path| declaring.contains_key(path));
-                    let mut objects = reach.included.union(&reach.deployed).flat_map(objects_in);
-                    root.is_bootstrap = !root.is_copy && objects.any(|it| flux::is_bootstrap(&it.value));
-                    root.deployed = reach.deployed;
-                    self.start(candidate);
-                }
-                self.deployments.settle();
+        loop {
+            let covered = self.deployments.covered();
+            pending.retain(|(Candidate { root, .. }, _)| root.is_named || !covered.contains(&root.file));
+            if pending.is_empty() {
+                return;
             }
+            for (mut candidate, reach) in take_outermost(&mut pending) {
+                candidate.root.is_parent = reach.deployed.iter().any(|path| declaring.contains_key(path));
+                let files = reach.included.union(&reach.deployed);
+                candidate.root.is_bootstrap = files.flat_map(objects_in).any(|it| flux::is_bootstrap(&it.value));
+                candidate.root.deployed = reach.deployed;
+                self.start(candidate);
+            }
+            self.deployments.settle();
         }
     }
 
@@ -320,35 +311,8 @@ impl<'a> Search<'a> {
 struct Reach {
     included: HashSet<PathBuf>,
     deployed: HashSet<PathBuf>,
-    /// The names of the Flux Kustomizations that it includes.
-    kustomizations: HashSet<String>,
     /// Whether it includes a FluxInstance that syncs a directory.
     has_instance: bool,
-}
-
-/// Marks the candidates in each directory whose Kustomizations apply only files that are closer to a namesake
-/// elsewhere. A change does not turn a new or a deployed root into a copy, because a review would omit its objects.
-fn mark_copies(context: &Context<'_>, candidates: &mut [(Candidate, Reach)]) {
-    let closeness = |a: &Path, b: &Path| a.iter().zip(b).take_while(|(a, b)| a == b).count();
-    let was_leftover = |root: &Root| {
-        let key = Some(snapshot::key(context, &root.file));
-        context.previous.is_empty() || context.previous.iter().any(|old| old.root_file == key && !old.site.is_cluster)
-    };
-    let is_copy = |root: &Root, own: &Reach| {
-        let mut namesakes =
-            candidates.iter().filter(|(_, other)| !other.kustomizations.is_disjoint(&own.kustomizations));
-        let is_closer = |other: &Path| own.deployed.iter().all(|it| closeness(it, other) > closeness(it, &root.file));
-        !root.is_named && namesakes.any(|(other, _)| is_closer(&other.root.file)) && was_leftover(root)
-    };
-    let directory = |root: &Root| clusters::cluster_directory(&root.file).map(Path::to_owned);
-    let mut verdicts = HashMap::new();
-    for (Candidate { root, .. }, reach) in candidates.iter().filter(|(_, reach)| !reach.deployed.is_empty()) {
-        let verdict = verdicts.entry(directory(root)).or_insert(true);
-        *verdict = *verdict && is_copy(root, reach);
-    }
-    for (Candidate { root, .. }, _) in candidates {
-        root.is_copy = !root.is_named && verdicts.get(&directory(root)) == Some(&true);
-    }
 }
 
 /// Removes and returns the candidates that no other one includes or deploys. Of two that reach each other, the including
