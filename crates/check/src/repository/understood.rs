@@ -3,7 +3,7 @@
 //! Any other field makes its deployer unknown. Add a field here only together with the code that reads it, or if it has
 //! no such effect.
 
-use super::fields::{entries, list, spec_of};
+use super::fields::{entries, list, spec_of, text};
 use crate::field;
 use crate::finding::{Diagnostic, Severity};
 use crate::input::type_of;
@@ -25,7 +25,8 @@ const COUNT: &str = "Count";
 const ABSENT: &str = "Absent";
 
 /// The fields of each type. A kind stands for its `spec`, and a type can have several rows. With `field:Type`, the value
-/// is looked up in turn, and with `field:[Type]` each of its items. Any other field can have any content.
+/// is looked up in turn, with `field:[Type]` each of its items, and with `field:{Type}` each of its entries. Any other
+/// field can have any content. A row `Type/Kind` replaces that of the type for a value with that `kind`.
 const FIELDS: &[(&str, &str)] = &[
     // Argo CD: pkg/apis/application/v1alpha1.
     ("Application", "source:Source sources:[Source] sourceHydrator:Hydrator destination:Destination"),
@@ -37,7 +38,8 @@ const FIELDS: &[(&str, &str)] = &[
     ("Hydrator", "drySource:Source syncSource:Live hydrateTo:Live"),
     ("Source", "repoURL:Text path:Text targetRevision:Text chart:Text ref:Text name:Text plugin"),
     ("Source", "helm:Helm kustomize:Kustomize directory:Directory"),
-    ("Helm", "valueFiles:Items ignoreMissingValueFiles:Flag values:Text valuesObject parameters:Items"),
+    ("Helm", "valueFiles:Items ignoreMissingValueFiles:Flag values:Text valuesObject parameters:[Parameter]"),
+    ("Parameter", "name:Text value:Text forceString:Flag"),
     ("Helm", "fileParameters:Items releaseName:Text namespace:Text kubeVersion:Text apiVersions:Items"),
     ("Helm", "skipCrds:Flag skipTests:Flag skipSchemaValidation:Flag passCredentials:Flag version:Text"),
     ("Kustomize", "namePrefix:Text nameSuffix:Text namespace:Text images:Items replicas:Items patches:Items"),
@@ -69,21 +71,28 @@ const FIELDS: &[(&str, &str)] = &[
     // Flux: the api directories of kustomize-controller, helm-controller and source-controller.
     ("Kustomization", "sourceRef:SourceRef path:Text prune:Flag deletionPolicy:Text force:Flag suspend:Hold"),
     ("Kustomization", "kubeConfig:KubeConfig decryption:Live targetNamespace:Text namePrefix:Text nameSuffix:Text"),
-    ("Kustomization", "patches:Items images:Items components:Items ignoreMissingComponents:Flag commonMetadata"),
+    ("Kustomization", "patches:Items images:[Image] components:Items ignoreMissingComponents:Flag commonMetadata"),
     ("Kustomization", "buildMetadata:Items postBuild:PostBuild dependsOn:[Dependency]"),
     ("Kustomization", "serviceAccountName:Live ignore:Hold"),
     ("Kustomization", "interval:Span retryInterval:Span timeout:Span wait:Flag"),
     ("Kustomization", "healthChecks:Items healthCheckExprs:Items validation"),
+    ("Image", "name:Text newName:Text newTag:Text digest:Text"),
     ("SourceRef", "apiVersion:Text kind:Text name:Text namespace:Text"),
     ("Dependency", "name:Text namespace:Text readyExpr:Text"),
     ("KubeConfig", "secretRef:Live"),
-    ("PostBuild", "substitute substituteFrom:Items substituteStrategy"),
+    ("PostBuild", "substitute:{Text} substituteFrom:Items substituteStrategy"),
     ("HelmRelease", "chart:ChartTemplate chartRef:SourceRef releaseName:Text targetNamespace:Text"),
     ("HelmRelease", "kubeConfig:KubeConfig values valuesFrom:[ValuesFrom] postRenderers:[PostRenderer]"),
     ("HelmRelease", "storageNamespace:Text commonMetadata suspend:Hold dependsOn:[Dependency]"),
     ("HelmRelease", "install:Action upgrade:Action test rollback uninstall driftDetection serviceAccountName:Live"),
     ("HelmRelease", "interval:Span timeout:Span maxHistory:Count persistentClient waitStrategy healthCheckExprs"),
-    ("ChartTemplate", "metadata spec:HelmChart"),
+    ("ChartTemplate", "kind:Text metadata spec:HelmChart"),
+    ("ChartTemplate/OCIRepository", "kind metadata spec:OciChart"),
+    ("OciChart", "url:Text ref:OciRef ignore layerSelector interval:Span timeout:Span suspend:Hold verify:Live"),
+    (
+        "OciChart",
+        "provider:Live secretRef:Live certSecretRef:Live proxySecretRef:Live serviceAccountName:Live insecure",
+    ),
     ("ValuesFrom", "kind name valuesKey targetPath optional literal"),
     ("PostRenderer", "kustomize:PostKustomize"),
     ("PostKustomize", "patches patchesStrategicMerge patchesJson6902 images"),
@@ -116,6 +125,7 @@ const REQUIRED: &[(&str, &[&str])] = &[
     ("Application", &["destination", "project"]),
     ("ApplicationSet", &["generators", "template"]),
     ("ChartTemplate", &["spec"]),
+    ("ChartTemplate/OCIRepository", &["spec"]),
     ("Dependency", &["name"]),
     ("GitRepository", &["interval", "url"]),
     ("HelmChart", &["chart", "sourceRef"]),
@@ -123,6 +133,7 @@ const REQUIRED: &[(&str, &[&str])] = &[
     ("HelmRepository", &["url"]),
     ("Kustomization", &["interval", "prune", "sourceRef"]),
     ("OCIRepository", &["interval", "url"]),
+    ("OciChart", &["url"]),
     ("Source", &["repoURL"]),
     ("SourceRef", &["kind", "name"]),
     ("ValuesFrom", &["kind", "name"]),
@@ -211,7 +222,12 @@ fn leaves<'a>(type_name: &str, path: &str, value: &'a Value) -> Vec<Leaf<'a>> {
     let known = FIELDS.iter().find(|(name, _)| *name == type_name && !value.is_null());
     let mut pending = Vec::from_iter(known.map(|(name, _)| (*name, path.to_owned(), value)));
     while let Some((type_name, path, value)) = pending.pop() {
+        let type_name = variant(type_name, value);
         match (item_type(type_name), value) {
+            (None, Value::Object(_)) if let Some(inner) = entry_type(type_name) => {
+                let set = entries(value, &[]).filter(|(_, entry)| !entry.is_null());
+                pending.extend(set.map(|(key, entry)| (inner, field::child(&path, key), entry)));
+            }
             (Some(inner), Value::Array(items)) => {
                 let items = items.iter().enumerate().filter(|(_, item)| !item.is_null());
                 pending.extend(items.map(|(index, item)| (inner, format!("{path}[{index}]"), item)));
@@ -241,6 +257,17 @@ fn item_type(type_name: &str) -> Option<&str> {
     type_name.strip_prefix('[')?.strip_suffix(']')
 }
 
+/// Returns the type of the entries of a map type.
+fn entry_type(type_name: &str) -> Option<&str> {
+    type_name.strip_prefix('{')?.strip_suffix('}')
+}
+
+/// Returns the type that a value's `kind` selects.
+fn variant(type_name: &'static str, value: &Value) -> &'static str {
+    let selects = |name: &&str| name.split_once('/') == Some((type_name, text(value, &["kind"])));
+    FIELDS.iter().map(|(name, _)| *name).find(selects).unwrap_or(type_name)
+}
+
 /// Returns the name of each field of a type, with the field's own type or an empty string.
 fn fields_of(type_name: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     let rows = FIELDS.iter().filter(move |(name, _)| *name == type_name);
@@ -265,11 +292,26 @@ mod tests {
     #[test]
     fn every_named_type_has_a_row() {
         for (_, inner) in FIELDS.iter().flat_map(|(name, _)| fields_of(name)) {
-            let inner = item_type(inner).unwrap_or(inner);
+            let inner = item_type(inner).or(entry_type(inner)).unwrap_or(inner);
             assert!(
                 ["", LIVE, HOLD, TEXT, FLAG, ITEMS, SPAN, COUNT].contains(&inner) || fields_of(inner).next().is_some(),
                 "{inner}"
             );
+        }
+    }
+
+    #[test]
+    fn the_type_of_a_field_can_depend_on_a_kind_or_be_that_of_entries() {
+        for (type_name, value, expected) in [
+            ("ChartTemplate", "{kind: OCIRepository, spec: {url: 'oci://a', ref: {tag: '1'}}}", ""),
+            ("ChartTemplate", "{kind: OCIRepository, spec: {ref: {tag: 1}}}", "a.spec.ref.tag a.spec.url"),
+            ("ChartTemplate", "{kind: HelmChart, spec: {chart: db}}", "a.spec.sourceRef"),
+            ("PostBuild", "{substitute: {A: a, B: 1, C: false, D: null}}", "a.substitute.B a.substitute.C"),
+            ("PostBuild", "{substitute: [a]}", "a.substitute"),
+            ("Helm", "{parameters: [{name: a, value: 1}]}", "a.parameters[0].value"),
+        ] {
+            let faults = malformed_fields_at(type_name, "a", &object::yaml::parse(value.as_bytes()).unwrap());
+            assert_eq!(Vec::from_iter(faults.into_iter().map(|(path, _)| path)).join(" "), expected);
         }
     }
 

@@ -33,7 +33,7 @@ pub(in crate::repository) fn release(
         values,
         ignore: reader.ignore.take(),
         packaging: reader.packaging.take(),
-        has_digest: context.tracks_digests && text(spec, &["chartRef", "kind"]) == "OCIRepository",
+        has_digest: context.tracks_digests && source_kind(spec) == "OCIRepository",
         is_kustomized: true,
         ..declared
     };
@@ -62,6 +62,22 @@ fn name(manifest: &Manifest) -> String {
     if name.len() > MAX_NAME { format!("{name:.40}-{:.12}", cache::digest(name.as_bytes())) } else { name }
 }
 
+/// Returns the kind of the source that the spec of a HelmRelease refers to or describes.
+fn source_kind(spec: &Value) -> &str {
+    given(spec, &["chartRef", "kind"]).unwrap_or(text(spec, &["chart", "kind"]))
+}
+
+/// Returns the chart that the spec of an OCIRepository selects.
+fn artifact(spec: &Value) -> Location {
+    let url = text(spec, &["url"]);
+    Location::Remote(match ["digest", "semver", "tag"].map(|key| scalar(spec, &["ref", key])) {
+        [digest, ..] if !digest.is_empty() => RemoteChart::new(&format!("{url}@{digest}"), "", ""),
+        [_, range, _] if !range.is_empty() => RemoteChart::new(url, "", &range),
+        [.., tag] if tag.contains('@') => RemoteChart::new(&format!("{url}:{tag}"), "", ""),
+        [.., tag] => RemoteChart::new(url, "", &tag.replace("latest", "").replace('_', "+")),
+    })
+}
+
 struct Reader<'a> {
     context: &'a Context<'a>,
     references: &'a References,
@@ -77,20 +93,17 @@ impl<'a> Reader<'a> {
     fn chart(&mut self, spec: &Value) -> Option<(Location, Vec<Values>)> {
         let namespace = self.owner.manifest.value.namespace();
         let Some(chart_ref) = spec.get("chartRef") else {
-            return self.template(spec.at(&["chart", "spec"]).unwrap_or(&Value::Null), namespace);
+            let template = spec.at(&["chart", "spec"]).unwrap_or(&Value::Null);
+            return match source_kind(spec) {
+                "OCIRepository" => Some((artifact(template), Vec::new())),
+                _ => self.template(template, namespace),
+            };
         };
         let source = self.source(chart_ref, namespace)?;
         if text(chart_ref, &["kind"]) == "HelmChart" {
             return self.template(spec_of(source), source.namespace());
         }
-        let url = text(source, &["spec", "url"]);
-        let chart = match ["digest", "semver", "tag"].map(|key| scalar(source, &["spec", "ref", key])) {
-            [digest, ..] if !digest.is_empty() => RemoteChart::new(&format!("{url}@{digest}"), "", ""),
-            [_, range, _] if !range.is_empty() => RemoteChart::new(url, "", &range),
-            [.., tag] if tag.contains('@') => RemoteChart::new(&format!("{url}:{tag}"), "", ""),
-            [.., tag] => RemoteChart::new(url, "", &tag.replace("latest", "").replace('_', "+")),
-        };
-        Some((Location::Remote(chart), Vec::new()))
+        Some((artifact(spec_of(source)), Vec::new()))
     }
 
     /// Like [`Self::chart`], for the spec of a HelmChart.

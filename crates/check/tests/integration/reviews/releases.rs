@@ -365,3 +365,16 @@ fn flux_adds_the_digest_of_an_artifact_to_the_version_of_its_chart() {
         assert_eq!(severities(&report, "shop-1.0.0+"), expected, "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_release_can_describe_its_own_artifact() {
+    let cache = cache_with("oci://charts.example/shop\n\n1.0.0", CONFIG_MAP);
+    let release = "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: shop},
+ spec: {interval: 1h, chart: {kind: OCIRepository, spec: {url: 'oci://charts.example/shop', ref: {tag: 1.0.0}}}}}";
+    let roots = [repository(&[]), repository(&[("a.yaml", release)])];
+    let cached = |root: &TempDir| Sources { cache: Some(cache.path().into()), ..sources(root.path()) };
+    let report = compare_sources(roots.each_ref().map(cached));
+    expect(&report, r#""rendered":1"#, true);
+    expect(&report, r#""severity":"error""#, false);
+}
