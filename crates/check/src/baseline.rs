@@ -30,7 +30,9 @@ pub(crate) fn excuse_objects(
         }
         for (diagnostic, judgement) in diagnostics.iter_mut().filter(|(it, _)| !it.cause.needs_update()) {
             let is_old = before[previous].iter().any(|(it, known)| {
-                it == diagnostic && judgement.severity.at_most(known.severity) == judgement.severity
+                // The previous revision is judged as if each object were edited.
+                let severity = if is_same && known.needs_change { Severity::Warning } else { known.severity };
+                it == diagnostic && judgement.severity.at_most(severity) == judgement.severity
             });
             let may_hide = is_edited && !judgement.needs_change;
             match judgement.severity {

@@ -104,15 +104,6 @@ pub(crate) fn lacks_crd(catalogue: &Catalogue, object: &Value) -> bool {
         && !catalogue.resources().any(|resource| resource.group == group && resource.kind == kind)
 }
 
-/// Returns whether an object has a beta version of a built-in group, which no supported Kubernetes version serves.
-pub(crate) fn has_removed_api(object: &Value) -> bool {
-    let (group, version, kind) = type_of(object);
-    version.contains("beta")
-        && (group == "extensions" || kinds::groups().any(|known| known == group))
-        && kinds::find_kind(group, version, kind).is_none()
-        && other_versions::of_kind(group, version, kind).is_none()
-}
-
 fn is_built_in(catalogue: &Catalogue, group: &str) -> bool {
     // The group of a CRD contains a dot.
     !group.contains('.') || catalogue.group(group).is_some_and(|group| !group.custom)

@@ -43,16 +43,16 @@ impl Facts<'_> {
             let unknown =
                 self.revision.deployers.iter().filter(|it| it.tool != Tool::User && it.extent != Extent::Whole);
             let mut others = unknown.filter(|it| it.site.may_overlap(site) && it.name != copy.deployer.name);
-            others.any(|other| projects(other).any(|project| is_of_project(&copy.manifest.value, project)))
+            others.any(|other| charts(other).any(|project| is_of_project(&copy.manifest.value, project)))
         })
     }
 }
 
-/// Returns the names of a deployer and of its charts.
-fn projects(deployer: &Deployer) -> impl Iterator<Item = &str> {
+/// Returns the names of a deployer's charts.
+fn charts(deployer: &Deployer) -> impl Iterator<Item = &str> {
     let spec = spec_of(&deployer.object);
     let sources = list(spec, &["sources"]).iter().chain(spec.get("source")).chain(spec.at(&["chart", "spec"]));
-    sources.map(|source| text(source, &["chart"])).chain([deployer.object.name()]).filter(|name| !name.is_empty())
+    sources.map(|source| text(source, &["chart"])).filter(|name| !name.is_empty())
 }
 
 /// Returns whether a CRD names a project in its group or in its recommended labels. Dashes do not count, as in `argo-cd`.

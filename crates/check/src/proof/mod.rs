@@ -14,8 +14,6 @@ use crate::inventory::{Entry, Method, Opaque, Retained, Tool, is_rbac};
 use crate::repository::calls;
 use crate::repository::fields::{given, is_true, list};
 use crate::settings::{FieldValidation, Settings};
-use crate::stand_in;
-use crate::unserved::has_removed_api;
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -212,17 +210,6 @@ impl Facts<'_> {
         self.settings.versions.is_empty() && (self.entry.deployer.site.is_cluster || self.entry.manifest.is_of_release)
     }
 
-    /// Returns whether the cluster may be older than any supported version. A single slip does not explain a
-    /// removed API in two files.
-    fn may_serve_removed_api(&self) -> bool {
-        let Entry { manifest, deployer, .. } = self.entry;
-        let others = self.revision.entries.iter().filter(|it| it.deployer.site == deployer.site);
-        let mut elsewhere = others.filter(|it| it.manifest.file() != manifest.file());
-        self.may_refute()
-            && has_removed_api(&manifest.value)
-            && elsewhere.any(|other| has_removed_api(&other.manifest.value))
-    }
-
     /// Returns whether an unknown Helm value can reach the cause of an error. That of a rejected update is a changed field.
     fn may_lack_value(&self, error: &Diagnostic) -> bool {
         let manifest = self.entry.manifest;
@@ -274,18 +261,12 @@ impl Facts<'_> {
     fn doubt(&self, error: &Diagnostic) -> Option<Doubt> {
         let Entry { manifest, deployer, .. } = self.entry;
         let may_be_valid = error.cause == Cause::RelaxedRule
-            || self.may_serve_removed_api()
             || self.diagnostics.iter().any(|other| other.cause == Cause::FieldOfOtherVersion);
         let is_gated = manifest.kind() == "HorizontalPodAutoscaler"
             && error.field == "spec.minReplicas"
             && manifest.field(&error.field) == Some(&Value::Int(0));
         let is_out_of_range = error.message.contains("provided port is not in the valid range")
             && self.settings.network.service_node_port_range.is_none();
-        // A live object cannot make up for the metadata, or for a field that the server cannot read.
-        let is_of_content = !error.field.is_empty()
-            && !error.field.starts_with("metadata")
-            && !error.cause.is_unknown_field()
-            && !stand_in::stops_validation(error);
         // Flux and Argo CD create such a Job again, whereas Helm waits for the next upgrade.
         let expires = |old: &Entry| old.manifest.value.at(&["spec", "ttlSecondsAfterFinished"]).is_some();
         let may_be_gone = self.settings.reviews && deployer.tool == Tool::Helm && self.previous.is_some_and(expires);
@@ -302,7 +283,7 @@ impl Facts<'_> {
             (is_gated && deployer.site.is_cluster && !self.settings.has_feature_gates, Doubt::FeatureGate),
             (self.may_refute() && is_out_of_range, Doubt::NodePortRange),
             (!manifest.assumed_apis.is_empty(), Doubt::UnknownApi),
-            (is_of_content && self.may_be_patch(), Doubt::LiveObject),
+            (self.may_be_patch(error), Doubt::LiveObject),
             (error.cause == Cause::RejectedUpdate && self.may_keep_live_value(), Doubt::LiveValue),
             (error.cause == Cause::RejectedUpdate && may_be_gone, Doubt::ExpiredJob),
             (self.policies.iter().any(|policy| denies_by_user(policy, &error.message)), Doubt::User),

@@ -17,12 +17,12 @@ struct Omission<'a> {
 }
 
 impl Facts<'_> {
-    /// Returns whether the server would validate the object only after merging it with a live one. The first rule that
-    /// applies decides.
-    pub(super) fn may_be_patch(&self) -> bool {
+    /// Returns whether the server would merge the object with a live one that has what an error is about. The first
+    /// rule that applies decides.
+    pub(super) fn may_be_patch(&self, error: &Diagnostic) -> bool {
         let Entry { manifest, deployer, .. } = self.entry;
         let omissions = Vec::from_iter(self.diagnostics.iter().filter_map(|error| Omission::of(error, manifest)));
-        if omissions.is_empty() || manifest.value.name().is_empty() {
+        if Omission::of(error, manifest).is_none() || manifest.value.name().is_empty() {
             return false;
         }
         if deployer.may_patch(&manifest.value) {
@@ -32,7 +32,7 @@ impl Facts<'_> {
         if !self.may_refute() || !omissions.iter().any(is_required) {
             return false;
         }
-        // Only server-side apply retains the fields of another deployer.
+        // Only server-side apply retains the fields of another field manager.
         let is_shared = deployer.request(manifest).method == Method::ServerSide;
         if is_shared && self.is_completed_by_other(&omissions) {
             return true;
@@ -45,21 +45,28 @@ impl Facts<'_> {
             || deployer.merges(manifest) && self.is_fragment(&omissions)
     }
 
-    /// Returns whether another deployer of the cluster applies the same object with an omitted field.
+    /// Returns whether another field manager applies the same object with an omitted field. All deployers of one tool
+    /// are the same manager under server-side apply.
     fn is_completed_by_other(&self, omissions: &[Omission]) -> bool {
         let name = references::name(self.entry.manifest);
         let in_cluster =
             self.revision.entries.iter().filter(|it| it.deployer.site.may_overlap(&self.entry.deployer.site));
-        let mut copies = in_cluster.filter(|other| references::name(other.manifest) == name);
+        let is_other_manager = |other: &Entry| {
+            other.deployer.tool != self.entry.deployer.tool
+                || other.deployer.request(other.manifest).method != Method::ServerSide
+        };
+        let mut copies = in_cluster.filter(|other| references::name(other.manifest) == name && is_other_manager(other));
         copies.any(|copy| omissions.iter().any(|omission| copy.manifest.field(&omission.error.field).is_some()))
     }
 
-    /// Returns whether no single slip explains the omissions. A slip drops one part, or turns it into an unknown field.
+    /// Returns whether the object has no content, or lacks too much of one that the cluster's installer may have
+    /// created. A slip drops one part, or turns it into an unknown field.
     fn is_fragment(&self, omissions: &[Omission]) -> bool {
         let parts: HashSet<&[String]> = omissions.iter().map(|omission| omission.part.as_slice()).collect();
         let mut keys = entries(&self.entry.manifest.value, &[]).map(|(key, _)| key);
         let has_only_metadata = keys.all(|key| ["apiVersion", "kind", "metadata"].contains(&key));
-        (has_only_metadata || parts.len() > 1) && !self.diagnostics.iter().any(|it| it.cause.is_unknown_field())
+        let may_be_installed = self.entry.manifest.value.namespace() == "kube-system" && parts.len() > 1;
+        (has_only_metadata || may_be_installed) && !self.diagnostics.iter().any(|it| it.cause.is_unknown_field())
     }
 }
 
@@ -68,7 +75,11 @@ impl<'a> Omission<'a> {
         if error.severity != Severity::Error || error.cause == Cause::RejectedUpdate {
             return None;
         }
-        let mut part = path::parse(&error.field, is_crd(&manifest.value));
+        // The server blames the labels of a template for an absent selector.
+        let lacks_selector =
+            error.field == "spec.template.metadata.labels" && manifest.field("spec.selector").is_none();
+        let blames_labels = lacks_selector && manifest.field(&error.field).is_some();
+        let mut part = path::parse(if blames_labels { "spec.selector" } else { &error.field }, is_crd(&manifest.value));
         let length = (1..=part.len()).find(|length| follow(&manifest.value, &part[..*length]).is_none())?;
         part.truncate(length);
         Some(Omission { error, part })

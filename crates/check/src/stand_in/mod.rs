@@ -93,7 +93,7 @@ pub(crate) fn is_follow_up(error: &Diagnostic) -> bool {
 }
 
 /// Returns whether the server has not validated an object because of an error.
-pub(crate) fn stops_validation(error: &Diagnostic) -> bool {
+fn stops_validation(error: &Diagnostic) -> bool {
     decoding::is_decoding_error(&error.message) || error.message.starts_with(apply::TYPE_FAULT)
 }
 

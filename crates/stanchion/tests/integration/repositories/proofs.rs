@@ -173,9 +173,25 @@ fn an_incomplete_object_may_patch_that_of_a_release() {
 }
 
 #[test]
+#[ignore = "needs git"]
+fn a_change_must_not_leave_a_patch_without_its_object() {
+    let other = argo("other", "source: {repoURL: git, path: other}");
+    let service = |name, spec| object("v1", "Service", name, &format!("spec: {{{spec}}}"));
+    let repository = Repository::new(&[
+        ("shop.yaml", &(application("ServerSideApply=true") + &other)),
+        ("apps/a.yaml", &service("web", "sessionAffinity: None")),
+        ("other/a.yaml", &service("web", "ports: [{port: 80}]")),
+    ]);
+    repository.commit();
+    repository.write("other/a.yaml", &service("shop", "ports: [{port: 80}]"));
+    repository.reports("--base HEAD .", &["error: Service web: spec.ports: Required value"]);
+}
+
+#[test]
 fn only_a_fragment_may_patch_an_object_that_nothing_creates() {
     let repository = Repository::isolated(&[(".git/HEAD", "")]);
-    let deployment = |spec: &str| object("apps/v1", "Deployment", "dns", &format!("spec: {{{spec}}}"));
+    let own = |spec: &str| object("apps/v1", "Deployment", "dns", &format!("spec: {{{spec}}}"));
+    let deployment = |spec: &str| own(spec).replace("namespace: a", "namespace: kube-system");
     let class = |rest| object("storage.k8s.io/v1", "StorageClass", "standard", rest);
     let whole = web("").replace("namespace: a", "namespace: kube-system");
     let without = |line: &str| whole.replace(line, "");
@@ -183,6 +199,7 @@ fn only_a_fragment_may_patch_an_object_that_nothing_creates() {
     for (objects, severity, count) in [
         (deployment("template: {metadata: {labels: {a: b}}, spec: {priorityClassName: high}}"), "warning", 3),
         (deployment("template: {spec: {containers: [{name: dns, image: 'dns:2'}]}}"), "warning", 2),
+        (own("template: {spec: {containers: [{name: dns, image: 'dns:2'}]}}"), "error", 2),
         (class(""), "warning", 1),
         (class("parameters: {type: ssd}"), "error", 1),
         (without("  selector: {matchLabels: {app: web}}\n"), "error", 2),
@@ -201,6 +218,13 @@ fn only_a_fragment_may_patch_an_object_that_nothing_creates() {
             assert_eq!(counts, if severity == "error" { [count, 0] } else { [0, count] }, "{findings}");
         }
     }
+    repository.write("apps/a.yaml", &deployment("replicas: -1"));
+    let output = repository.command(super::PROGRAM).args(["check", "."]).output().unwrap();
+    let findings = String::from_utf8(output.stdout).unwrap();
+    assert!(
+        findings.contains("error: Deployment dns: spec.replicas") && findings.contains("it may be a patch"),
+        "{findings}"
+    );
     repository.write("apps/a.yaml", &class(""));
     repository.reports("apps", &["error: StorageClass standard: provisioner"]);
     repository.write("shop.yaml", &application("Replace=true"));
@@ -209,7 +233,7 @@ fn only_a_fragment_may_patch_an_object_that_nothing_creates() {
 
 #[test]
 fn a_second_deployer_excuses_only_the_fields_that_it_sets() {
-    let other = argo("other", "source: {path: other}, syncPolicy: {syncOptions: [ServerSideApply=true]}");
+    let other = argo("other", "source: {path: other}");
     let partial = web("").replace("        image: app\n", "");
     let repository = Repository::isolated(&[
         ("shop.yaml", &(application("ServerSideApply=true") + &other)),
@@ -233,37 +257,32 @@ fn a_chart_that_was_not_rendered_may_replace_the_crd_of_its_project() {
         ("updater", "G", "1", "error: G G: metadata.name"),
     ] {
         let source = format!("source: {{repoURL: 'https://charts.example', chart: {chart}, targetRevision: 1.0.0}}");
-        repository.write("shop.yaml", &(application("") + &argo("operator", &source)));
+        repository.write("shop.yaml", &(application("") + &argo("updater", &source)));
         repository.write("apps/g.yaml", &object("updater.x.io/v1", "G", name, &format!("size: {size}")));
         repository.reports(".", &[expected]);
     }
 }
 
 #[test]
-fn removed_apis_in_two_files_may_be_those_of_an_old_cluster() {
+fn one_removed_api_does_not_excuse_another() {
     let budget = |name| object("policy/v1beta1", "PodDisruptionBudget", name, "");
-    let repository = Repository::isolated(&[("shop.yaml", &application("")), ("apps/a.yaml", &budget("a"))]);
-    repository.reports(".", &["error: PodDisruptionBudget a"]);
-    repository.write("apps/b.yaml", &budget("b"));
-    repository.reports(".", &["warning: PodDisruptionBudget a", "the cluster's version is unknown"]);
-    for arguments in ["--kubernetes-version 1.33 .", "apps"] {
-        repository.reports(arguments, &["error: PodDisruptionBudget a", "error: PodDisruptionBudget b"]);
-    }
+    let repository = Repository::isolated(&[
+        ("shop.yaml", &application("")),
+        ("apps/a.yaml", &budget("a")),
+        ("apps/b.yaml", &budget("b")),
+    ]);
+    repository.reports(".", &["error: PodDisruptionBudget a", "error: PodDisruptionBudget b"]);
 }
 
 #[test]
 #[ignore = "needs kubectl"]
-fn a_copy_of_a_cluster_that_applies_the_files_of_the_original_is_a_leftover() {
-    let with_name = |name, path| flux("apps", path, &format!("  postBuild: {{substitute: {{NAME: {name}}}}}"));
+fn a_cluster_may_apply_the_files_of_another() {
+    let with_name = |name| flux("apps", "home/apps", &format!("  postBuild: {{substitute: {{NAME: {name}}}}}"));
     let repository = Repository::new(&[
-        ("home/flux/apps.yaml", &with_name("good", "home/apps")),
+        ("home/flux/apps.yaml", &with_name("good")),
         ("home/apps/a.yaml", &config_map("${NAME}")),
-        ("home.orig/flux/apps.yaml", &with_name("BAD", "home/apps")),
-        ("shared/b.yaml", &config_map("b")),
+        ("standby/flux/apps.yaml", &with_name("BAD")),
     ]);
-    assert!(repository.reports(".", &["warning: ConfigMap BAD"]).contains("to 1 cluster"));
-    // A directory that also applies something else is a cluster of its own.
-    repository.write("home.orig/flux/shared.yaml", &flux("shared", "shared", ""));
     repository.reports(".", &["error: ConfigMap BAD"]);
 }
 

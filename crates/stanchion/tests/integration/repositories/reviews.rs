@@ -346,7 +346,8 @@ fn a_sync_replaces_unchanged_objects_too() {
 #[ignore = "needs git"]
 fn a_narrower_cluster_selector_deletes_objects() {
     let set = |labels: &str| {
-        let template = "{metadata: {name: '{{name}}'}, spec: {source: {path: apps}, destination: {name: '{{name}}'}}}";
+        let spec = "{project: default, source: {repoURL: git, path: apps}, destination: {name: '{{name}}'}}";
+        let template = format!("{{metadata: {{name: '{{{{name}}}}'}}, spec: {spec}}}");
         let generator = format!("{{clusters: {{selector: {{matchLabels: {{{labels}}}}}}}}}");
         object(
             "argoproj.io/v1alpha1",
@@ -604,8 +605,9 @@ fn a_path_of_unknown_parameters_can_be_any_directory() {
 #[test]
 #[ignore = "needs git"]
 fn a_review_names_the_deletions_beside_an_unknown_source() {
-    let sources = "sources: [{repoURL: 'https://charts.example', chart: db}, {path: apps}]";
-    let shop = |prune: bool| argo("shop", &format!("{sources}, syncPolicy: {{automated: {{prune: {prune}}}}}"));
+    let sources = "sources: [{repoURL: 'https://charts.example', chart: db}, {repoURL: git, path: apps}]";
+    let shop =
+        |prune: bool| argo("shop", &format!("{LOCAL}, {sources}, syncPolicy: {{automated: {{prune: {prune}}}}}"));
     let repository = Repository::new(&[("shop.yaml", &shop(false)), ("apps/a.yaml", &claim("1Gi"))]);
     repository.commit();
     repository.write("shop.yaml", &shop(true));
