@@ -37,9 +37,7 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
         }
     }
     for (key, value) in entries(secret).filter(|(_, value)| value.len() < MAX_VALUE) {
-        let is_generated = !value.contains(DELIMITERS) && is_unlike_name(&value) && !value.trim().contains('\n');
-        let passwords = credentials(key, &value).into_iter().chain(is_generated.then_some(value.as_str()));
-        passwords.for_each(|password| secrets.note_password(password));
+        credentials(key, &value).into_iter().for_each(|password| secrets.note_password(password));
     }
     // A finding shows the copy of an encoded value as its text.
     let decoded = contents(secret).map(|(_, bytes)| printable(&bytes).into_owned());

@@ -72,10 +72,15 @@ impl Exact {
         words.filter(|word| !word.is_empty()).collect()
     }
 
-    /// Returns the words of a Secret's value that are credentials by its key or by their position.
+    /// Returns the words of a Secret's value that belong to credentials.
     pub(super) fn credential_words(&self, path: &str) -> BTreeSet<&[u8]> {
         let credentials = self.text(path).map(|text| credentials(path, text)).unwrap_or_default();
-        let is_credential = |word: &&[u8]| credentials.iter().any(|it| memmem::find(it.as_bytes(), word).is_some());
+        let is_credential = |word: &&[u8]| {
+            credentials
+                .iter()
+                .flat_map(|it| it.split(|c: char| c.is_ascii() && !c.is_ascii_alphanumeric()))
+                .any(|own| own.as_bytes() == *word)
+        };
         self.words(path).into_iter().filter(is_credential).collect()
     }
 

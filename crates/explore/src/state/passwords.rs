@@ -29,15 +29,41 @@ pub(crate) const CREDENTIAL_KEYS: [&str; 16] = [
     "token",
 ];
 
+/// The words that mark a value as the digest of something else.
+const DIGESTS: [&str; 4] = ["checksum", "digest", "hash", "@sha256"];
+
 /// Matches the password in a URL, or the value of a setting whose name ends in a word for one.
 static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r#"(?i)://[^\s:/@]*:([^\s/]+)@|(?:pass|passwd|password|pwd|secret|token)["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#).ok()
 });
 
-/// Returns the parts of a Secret's value that are credentials by its key or by their position, whatever they look like.
+/// Matches what can stand in the place of a credential: a switch, a variable, a template or the path of a file.
+static SETTING: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"^(?:(?i:true|false|yes|no|on|off|none|null)|\$[{(]?[A-Z_][A-Z0-9_]*[})]?|\{\{.*|/[a-z0-9/._-]+)$").ok()
+});
+
+/// Returns the parts of a Secret's value that are credentials: by its key, by their position, or because they look random.
 pub(crate) fn credentials<'a>(key: &str, value: &'a str) -> Vec<&'a str> {
-    let is_bare = names_credential(key) && !value.trim().contains('\n');
-    if is_bare { vec![value.trim()] } else { named_passwords(value).collect() }
+    let is_bare = key.split('.').any(names_credential) && !value.trim().contains('\n');
+    let mut found = if is_bare { vec![value.trim()] } else { named_passwords(value).collect() };
+    found.retain(|text| !SETTING.iter().any(|setting| setting.is_match(text)));
+    let names_digest = |text: &str| DIGESTS.iter().any(|word| text.to_lowercase().contains(word));
+    for line in value.lines().filter(|line| !names_digest(key) && !names_digest(line)) {
+        let words = line.split(|c: char| !c.is_ascii_alphanumeric() && !"+/-_".contains(c));
+        found.extend(words.filter(|word| looks_random(word)));
+    }
+    found
+}
+
+/// Returns whether a word changes between kinds of characters more often than a name does, or is too long to be one.
+fn looks_random(word: &str) -> bool {
+    let changes = word.as_bytes().array_windows().filter(|[a, b]| {
+        let is_mixed =
+            a.is_ascii_alphanumeric() && b.is_ascii_alphanumeric() && a.is_ascii_digit() != b.is_ascii_digit();
+        is_mixed || a.is_ascii_lowercase() && b.is_ascii_uppercase()
+    });
+    let has_one_case = word.bytes().all(|c| c.is_ascii_uppercase()) || word.bytes().all(|c| c.is_ascii_lowercase());
+    word.len() >= 12 && changes.count() * 5 >= word.len() || word.len() >= 20 && has_one_case
 }
 
 /// Returns whether a key is named like a credential, or like several.
@@ -121,6 +147,25 @@ mod tests {
                 let message = format!("url: \"{}{line_break}{}\"", &encoded[..width], &encoded[width..]);
                 assert_eq!(redact(&secrets, &message), if is_masked { "url: \"***\"" } else { &message });
             }
+        }
+    }
+
+    #[test]
+    fn a_credential_needs_no_known_name() {
+        let hex = "9f86d081884c7d659a2feaa0c55ad015";
+        for (key, value, expected) in [
+            ("SECRET_KEY_BASE", hex, hex),
+            ("key", "Ab3/dE5fGh7+Jk9LmN1pQr2=", "Ab3/dE5fGh7+Jk9LmN1pQr2"),
+            ("cookie", "QWZXKRMTPLVNBHGYDJSCFUEO", "QWZXKRMTPLVNBHGYDJSCFUEO"),
+            ("password.txt", "swordfish\n", "swordfish"),
+            ("app.ini", &format!("[security]\nsalt = {hex}\nport = 1"), hex),
+            ("dsn", "app:Xk93mQ7zLp41@tcp(db)/", "Xk93mQ7zLp41"),
+            ("checksum", hex, ""),
+            ("config", &format!("image: db@sha256:{hex}"), ""),
+            ("config", "allow_empty_password = yes\nbearer_token: ${AUTH}\npassword: /run/secrets/db", ""),
+            ("config", "kind: PersistentVolumeClaim\nhost: my-cluster-0.my-cluster-headless\nc: AES128-GCM-SHA256", ""),
+        ] {
+            assert_eq!(credentials(key, value).join(" "), expected, "{value}");
         }
     }
 
