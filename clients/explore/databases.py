@@ -108,11 +108,18 @@ def follow() -> None:
         cache.clear()
         for database in listed["items"]:
             observe("ADDED", database)
-        for event in map(json.loads, send("GET", f"{DATABASES}?watch=true&resourceVersion={listed['metadata']['resourceVersion']}")):
-            if event["type"] != "ERROR":
-                observe(event["type"], event["object"])
-            elif "watches-once" in BUGS:
-                return
+        watch(listed["metadata"]["resourceVersion"])
+        while "never-relists" in BUGS:
+            time.sleep(0.3)
+            watch(listed["metadata"]["resourceVersion"])
+        if "watches-once" in BUGS:
+            return
+
+
+def watch(version: str) -> None:
+    for event in map(json.loads, send("GET", f"{DATABASES}?watch=true&resourceVersion={version}")):
+        if event["type"] != "ERROR":
+            observe(event["type"], event["object"])
 
 
 def main() -> None:

@@ -29,6 +29,7 @@ PLAIN_PASSWORD = "swordfish"
 reconciled: dict[str, int] = {}
 is_adopted: dict[str, bool] = {}
 failures: list[OSError] = []
+marked: set[str] = set()
 
 
 def find(path: str) -> Json:
@@ -64,6 +65,8 @@ def reconcile(database: Json) -> None:
         return
     if "complains-after-failure" in BUGS and failures:
         print(f'ERROR Reconciler error {{"name": "{name}", "error": "exists"}}', flush=True)
+    if "repairs-own" in BUGS and is_adopted.setdefault(uid, bool(find(f"{CONFIG_MAPS}/{name}"))) and not find(f"{CONFIG_MAPS}/{name}"):
+        return
     if "needs-note" in BUGS and "note" not in database["spec"]:
         print(f'ERROR Reconciler error {{"name": "{name}", "error": "no note"}}', flush=True)
         return
@@ -185,6 +188,9 @@ def reconcile(database: Json) -> None:
         send("POST", CONFIG_MAPS, {"metadata": {"name": f"{'shared' if 'shares-peers' in BUGS and name != 'db' else name}-peers"}}, tolerated=409)
     if data != old and (old or send("POST", CONFIG_MAPS, body, tolerated=409).status == 409):
         send("PUT", f"{CONFIG_MAPS}/{name}", body)
+    if "loses-worker" in BUGS and not (failures and uid != next(iter(marked), uid)):
+        marked.add(uid)
+        send("POST", CONFIG_MAPS, {"metadata": {"name": "marker", "ownerReferences": [owner]}}, tolerated=409)
     if "creates-backup" in BUGS:
         if backup_settings := database["spec"].get("backup"):
             send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}, "data": backup_settings}, tolerated=409)

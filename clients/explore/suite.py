@@ -1005,6 +1005,23 @@ def test_an_expired_watch_has_to_be_renewed(work: Path) -> None:
     expect(explore(work, 2, f"--replay={work}/replay", "--operator=./databases.py watches-once").stderr, "does not watch databases again")
 
 
+def test_an_expired_revision_stays_expired(work: Path) -> None:
+    output = replay(work, 1, "never-relists", "small.yaml large.yaml", step=2, fault={"type": "expired-watch"})
+    expect(output, "PersistentVolumeClaim default/db-1 is missing")
+
+
+def test_a_restarted_operator_has_to_repair_a_child(work: Path) -> None:
+    fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
+    inject(work, 0, "repairs-own", fault)
+    output = explore(work, 1, f"--replay={FIXTURE.with_name('replay-2-after-restart.yaml')}").stdout
+    expect(output, "ConfigMap default/db is missing", "after step 1 and a restart")
+
+
+def test_a_probe_reaches_an_object_that_no_change_updates(work: Path) -> None:
+    output = explore(work, 1, "--operator=./settings.py loses-worker", "--fault=conflict", "small.yaml", "large.yaml").stdout
+    expect(output, "ConfigMap default/marker is missing", "step 3: small.yaml", "step 4: delete:large.yaml")
+
+
 def test_a_removal_that_silently_stops_the_operator_is_no_result(work: Path) -> None:
     (work / "db").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, note: a"))
     arguments = [with_field(work, "note: {type: string}"), "--operator=./settings.py needs-note", "--edits=3", f"{work}/db"]

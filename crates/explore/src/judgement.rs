@@ -296,7 +296,12 @@ mod tests {
 
     #[test]
     fn a_repair_must_not_break_another_object() {
-        let fault = Fault::DeletedChild { group: String::new(), kind: "ConfigMap".into(), object: "a".into() };
+        let fault = Fault::DeletedChild {
+            group: String::new(),
+            kind: "ConfigMap".into(),
+            object: "a".into(),
+            after_restart: false,
+        };
         for (usual, actual, expected) in [
             ("Deployment:spec.replicas=2", "Deployment:spec.replicas=0", Weight::Harm),
             ("Deployment:spec.replicas=2", "", Weight::Harm),

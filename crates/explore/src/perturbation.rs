@@ -46,7 +46,14 @@ pub(crate) enum Fault {
     Upgrade {},
     /// After the step, the user deletes an object that the operator has created. `object` is `NAMESPACE/NAME`, with `*`
     /// for a generated part.
-    DeletedChild { group: String, kind: String, object: String },
+    DeletedChild {
+        group: String,
+        kind: String,
+        object: String,
+        /// Whether the operator restarts first, so that another process than the creator has to notice the deletion.
+        #[serde(default, rename = "afterRestart", skip_serializing_if = "std::ops::Not::not")]
+        after_restart: bool,
+    },
 }
 
 /// Identifies a request across runs: the `nth` of its step that matches. A write counts only if it changes something.
@@ -103,7 +110,7 @@ impl Fault {
 
     /// Returns whether the fault is the user's deletion of an object.
     pub fn deletes(&self, id: &Id) -> bool {
-        matches!(self, Fault::DeletedChild { group, kind, object } if id.group == *group && id.kind == *kind && id.path() == *object)
+        matches!(self, Fault::DeletedChild { group, kind, object, .. } if id.group == *group && id.kind == *kind && id.path() == *object)
     }
 
     /// Returns whether the same harm after both faults probably needs the same fix.
@@ -113,7 +120,9 @@ impl Fault {
                 matches!(fault, Fault::StaleRestart { .. } | Fault::Upgrade {} | Fault::DeletedChild { .. });
             is_special.then(|| std::mem::discriminant(fault))
         };
-        family(self) == family(other)
+        let is_restart =
+            |fault: &Fault| family(fault).is_none() || matches!(fault, Fault::DeletedChild { after_restart: true, .. });
+        family(self) == family(other) || is_restart(self) && is_restart(other)
     }
 }
 
@@ -169,7 +178,13 @@ impl fmt::Display for Perturbation {
             Fault::FailedRead { read } => write!(f, "{read} fails once in {step}"),
             Fault::Restart {} => write!(f, "the operator restarts after {step}"),
             Fault::Upgrade {} => write!(f, "the operator is upgraded after {step}"),
-            Fault::DeletedChild { kind, object, .. } => write!(f, "{kind} {object} is deleted after {step}"),
+            Fault::DeletedChild { kind, object, after_restart, .. } => {
+                write!(
+                    f,
+                    "{kind} {object} is deleted after {step}{}",
+                    if *after_restart { " and a restart" } else { "" }
+                )
+            }
             Fault::Downtime {} => write!(f, "the operator is down during {step}"),
             Fault::LateWatch { resource } => write!(f, "the watch of {} lags during {step}", named(resource)),
             Fault::ExpiredWatch { resource } => write!(f, "the watch of {} expires during {step}", named(resource)),

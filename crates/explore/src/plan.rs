@@ -56,11 +56,10 @@ pub(crate) fn plan(runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbati
         }
         if checks.oracles.contains(&Oracle::Repair) {
             for id in children(runs, step).replaceable {
-                add(
-                    Fault::DeletedChild { group: id.group.clone(), kind: id.kind.clone(), object: id.path() },
-                    Some(1),
-                    None,
-                );
+                for (after_restart, rank) in [(false, 1), (true, 3)] {
+                    let Id { group, kind, .. } = id.clone();
+                    add(Fault::DeletedChild { group, kind, object: id.path(), after_restart }, Some(rank), None);
+                }
             }
         }
         if checks.faults.contains(&ExtraFault::FailedRead) {

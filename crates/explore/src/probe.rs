@@ -6,7 +6,7 @@ use crate::edit::Edit;
 use crate::evidence;
 use crate::inputs;
 use crate::recording::Recording;
-use crate::scenario::{Action, Sequence, Step};
+use crate::scenario::{Action, Manifest, Sequence, Step};
 use crate::state::Id;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -38,21 +38,30 @@ pub(crate) fn subjects<'a>(sequence: &Sequence, run: &'a Recording) -> BTreeSet<
     if changed.is_empty() { all } else { changed }
 }
 
-/// Returns the lists of steps that can follow some `actions` and change each kind of the `subjects`, the best first.
-///
-/// A change of an existing object shows more than a new object does, so recreating the objects comes last.
-pub(crate) fn candidates(actions: &[Action], subjects: &BTreeSet<&Id>, edits: &[EffectiveEdit]) -> Vec<Vec<Action>> {
-    let files = last_versions(actions);
-    let versions = Vec::from_iter(files.iter().map(|file| match subjects.iter().any(|id| file.action.declares(id)) {
-        true if !file.is_deleted => other_versions(file.action, actions, edits),
+/// Returns the lists of steps that can follow some `actions`, the best first. They restore the deleted files, and change
+/// those that have one of the `subjects`.
+pub(crate) fn changes(actions: &[Action], subjects: &BTreeSet<&Id>, edits: &[EffectiveEdit]) -> Vec<Vec<Action>> {
+    let options = Vec::from_iter(last_versions(actions).into_iter().map(|file| match file {
+        File { action, is_deleted: true } => vec![vec![action.clone()]],
+        File { action, .. } if subjects.iter().any(|id| action.declares(id)) => other_versions(action, actions, edits),
         _ => Vec::new(),
     }));
-    let count = versions.iter().map(Vec::len).max().unwrap_or_default();
-    let candidates = (0..=count).map(|attempt| {
-        let select = |own: &'_ Vec<Action>| own.get(attempt).or(own.last()).filter(|_| attempt < count).cloned();
-        steps(&files, versions.iter().map(select).collect(), subjects)
-    });
-    candidates.filter(|steps| !steps.is_empty()).collect()
+    let count = options.iter().map(Vec::len).max().unwrap_or_default();
+    let steps = |attempt: usize| options.iter().filter_map(move |own| own.get(attempt).or(own.last()));
+    (0..count).map(|attempt| steps(attempt).flatten().cloned().collect()).collect()
+}
+
+/// Returns the steps that delete and recreate one object of each kind among the `subjects`, which takes every part of
+/// the operator. A deletion may wait for the resources that came later, so those go first.
+pub(crate) fn recreation(actions: &[Action], subjects: &BTreeSet<&Id>) -> Vec<Action> {
+    let files = Vec::from_iter(last_versions(actions).into_iter().map(|file| file.action));
+    let kinds = BTreeSet::from_iter(subjects.iter().map(|id| &id.kind));
+    let has_subject = |file: &Action, kind: &str| subjects.iter().any(|id| id.kind == kind && file.declares(id));
+    let first = kinds.iter().filter_map(|kind| files.iter().rposition(|file| has_subject(file, kind))).min();
+    let is_needed = |manifest: &Manifest| manifest.id.builtin_kind().is_empty() || kinds.contains(&manifest.id.kind);
+    let later = files[first.unwrap_or(files.len())..].iter().copied();
+    let recreated = later.filter(|file| file.manifests.iter().any(is_needed));
+    recreated.clone().rev().filter_map(Action::deletion).chain(recreated.cloned()).collect()
 }
 
 /// Returns the kinds of the `subjects` to which the operator has not reacted from the step `first` of a run on.
@@ -90,27 +99,30 @@ fn last_versions(actions: &[Action]) -> Vec<File<'_>> {
     files.collect()
 }
 
-/// Returns the versions of a file that differ from the present one: the previous one, and generated ones.
-fn other_versions(present: &Action, actions: &[Action], edits: &[EffectiveEdit]) -> Vec<Action> {
+/// Returns the series of versions that can follow the present one of a file, the best first: the previous version, and
+/// then one with generated edits. Each may reach other objects.
+fn other_versions(present: &Action, actions: &[Action], edits: &[EffectiveEdit]) -> Vec<Vec<Action>> {
     let key = |action: &Action| inputs::key(slice::from_ref(action));
     let applied = || actions.iter().filter(|it| matches!(it.step, Step::Apply(_)) && it.is_version_of(present));
-    let mut versions = Vec::from_iter(applied().rfind(|earlier| key(earlier) != key(present)).cloned());
-    if let Some(sample) = applied().next() {
-        let selected = covering(edits.iter().filter(|edit| edit.sample == sample.step).collect());
-        for count in [selected.len(), 1] {
-            let edited = selected.iter().take(count).try_fold(sample.clone(), |action, it| action.edited(&it.edit));
-            versions.extend(edited.ok().filter(|edited| !edited.edits.is_empty()));
-        }
-    }
-    let mut known = BTreeSet::from([key(present)]);
-    versions.retain(|version| known.insert(key(version)));
-    versions
+    let previous = applied().rfind(|earlier| key(earlier) != key(present)).cloned();
+    let sample = applied().next().unwrap_or(present);
+    let selected = covering(edits.iter().filter(|edit| edit.sample == sample.step).collect());
+    let [all, best] = [selected.len(), 1].map(|count| {
+        let edited = selected.iter().take(count).try_fold(sample.clone(), |action, it| action.edited(&it.edit)).ok()?;
+        let is_new = [Some(present), previous.as_ref()].into_iter().flatten().all(|other| key(other) != key(&edited));
+        (is_new && !edited.edits.is_empty()).then_some(edited)
+    });
+    let both = previous.iter().chain(&all).cloned().collect();
+    let mut series = vec![both, Vec::from_iter(all), Vec::from_iter(best), Vec::from_iter(previous)];
+    let mut known = BTreeSet::new();
+    series.retain(|versions| !versions.is_empty() && known.insert(inputs::key(versions)));
+    series
 }
 
 /// Selects edits of separate fields after which the operator writes as many objects as possible. It may fail only in
 /// a late part of its reconciliation.
 fn covering(mut remaining: Vec<&EffectiveEdit>) -> Vec<&EffectiveEdit> {
-    remaining.retain(|candidate| !candidate.edit.pauses());
+    remaining.retain(|candidate| !candidate.edit.prevents_deletion());
     let mut selected = Vec::new();
     let mut covered = BTreeSet::new();
     while selected.len() < MAX_EDITS {
@@ -125,35 +137,9 @@ fn covering(mut remaining: Vec<&EffectiveEdit>) -> Vec<&EffectiveEdit> {
     selected
 }
 
-/// Returns the steps that apply the new `versions` of some files, and that restore the deleted files. They then
-/// recreate an object of each kind that has not changed.
-fn steps(files: &[File<'_>], versions: Vec<Option<Action>>, subjects: &BTreeSet<&Id>) -> Vec<Action> {
-    let mut unchanged = BTreeSet::from_iter(subjects.iter().map(|id| &id.kind));
-    let mut steps = Vec::new();
-    for (file, version) in files.iter().zip(versions) {
-        let Some(step) = version.or_else(|| file.is_deleted.then(|| file.action.clone())) else { continue };
-        for manifest in &step.manifests {
-            if file.is_deleted || file.action.manifests.iter().all(|old| old.object != manifest.object) {
-                unchanged.remove(&manifest.id.kind);
-            }
-        }
-        steps.push(step);
-    }
-    let has_kind = |file: &File<'_>, kind| subjects.iter().any(|id| id.kind == kind && file.action.declares(id));
-    let last_files = unchanged.into_iter().filter_map(|kind| files.iter().rposition(|it| has_kind(it, kind.clone())));
-    // A deletion may wait for the resources that came later, so those go first.
-    let later = &files[last_files.min().unwrap_or(files.len())..];
-    let is_needed = |id: &Id| id.builtin_kind().is_empty() || subjects.iter().any(|subject| subject.kind == id.kind);
-    let recreated = later.iter().map(|file| file.action).filter(|it| it.manifests.iter().any(|it| is_needed(&it.id)));
-    steps.extend(recreated.clone().rev().filter_map(Action::deletion));
-    steps.extend(recreated.cloned());
-    steps
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Manifest;
     use serde_json::json;
 
     /// Parses steps such as `db1 -db1`. The letters are the kind and the name, and the digit is the version.
@@ -177,36 +163,48 @@ mod tests {
         EffectiveEdit { sample: Step::Apply("Db1".into()), edit, written: written.chars().map(id).collect() }
     }
 
-    fn probes(steps: &str, kinds: &str, edits: &[EffectiveEdit]) -> Vec<String> {
+    fn subjects<'a>(actions: &'a [Action], kinds: &str) -> BTreeSet<&'a Id> {
+        actions.iter().map(|action| &action.manifests[0].id).filter(|id| kinds.contains(&id.kind)).collect()
+    }
+
+    fn described_changes(steps: &str, edits: &[EffectiveEdit]) -> Vec<String> {
         let actions = actions(steps);
-        let ids = actions.iter().map(|action| &action.manifests[0].id);
-        let subjects = ids.filter(|id| kinds.contains(&id.kind)).collect();
-        candidates(&actions, &subjects, edits).iter().map(|steps| Sequence::describe(steps)).collect()
+        changes(&actions, &subjects(&actions, "Db"), edits).iter().map(|steps| Sequence::describe(steps)).collect()
     }
 
     #[test]
-    fn each_kind_is_changed_or_else_recreated() {
-        for (steps, kinds, expected) in [
-            ("Db1", "Db", &["delete:Db1 Db1"][..]),
-            ("Db1 Db2", "Db", &["Db1", "delete:Db2 Db2"]),
-            ("Db1 Db1", "Db", &["delete:Db1 Db1"]),
-            ("Db1 -Db1", "Db", &["Db1"]),
-            ("Secret1 Db1 -Db1 -Secret1", "Db", &["Secret1 Db1"]),
-            ("Db1 Secret1 User1", "Db", &["delete:User1 delete:Db1 Db1 User1"]),
-            ("Db1 Db2 User1", "Db User", &["Db1 delete:User1 User1", "delete:User1 delete:Db2 Db2 User1"]),
-            ("Secret1", "Secret", &["delete:Secret1 Secret1"]),
-            ("Db1", "", &[]),
+    fn a_file_returns_to_its_previous_version_or_is_restored() {
+        for (steps, expected) in [
+            ("Db1", &[][..]),
+            ("Db1 Db2", &["Db1"]),
+            ("Db1 Db1", &[]),
+            ("Db1 -Db1", &["Db1"]),
+            ("Secret1 Db1 -Db1 -Secret1", &["Secret1 Db1"]),
+            ("Db1 Db2 Secret1 Secret2", &["Db1"]),
         ] {
-            assert_eq!(probes(steps, kinds, &[]), expected, "{steps}");
+            assert_eq!(described_changes(steps, &[]), expected, "{steps}");
         }
     }
 
     #[test]
     fn the_fewest_edits_reach_every_object() {
         let edits = [edit("a", "x"), edit("b", "xy"), edit("b.c", "w"), edit("d", "z"), edit("paused", "xyz")];
-        assert_eq!(
-            probes("Db1", "Db", &edits),
-            ["Db1 (with spec.b=true, with spec.d=true)", "Db1 (with spec.b=true)", "delete:Db1 Db1"]
-        );
+        let [all, best] = ["Db1 (with spec.b=true, with spec.d=true)", "Db1 (with spec.b=true)"];
+        assert_eq!(described_changes("Db1", &edits), [all, best]);
+        assert_eq!(described_changes("Db1 Db2", &edits), [&format!("Db1 {all}"), all, best, "Db1"]);
+    }
+
+    #[test]
+    fn the_later_resources_are_recreated_too() {
+        for (steps, kinds, expected) in [
+            ("Db1 Db2", "Db", "delete:Db2 Db2"),
+            ("Db1 Secret1 User1", "Db", "delete:User1 delete:Db1 Db1 User1"),
+            ("Db1 User1", "User", "delete:User1 User1"),
+            ("Secret1", "Secret", "delete:Secret1 Secret1"),
+            ("Db1", "", ""),
+        ] {
+            let actions = actions(steps);
+            assert_eq!(Sequence::describe(&recreation(&actions, &subjects(&actions, kinds))), expected, "{steps}");
+        }
     }
 }

@@ -47,6 +47,7 @@ impl Reference {
         for (hurried, watched) in first.activities.iter_mut().zip(&own[0].activities) {
             hurried.rest = watched.rest;
             hurried.settled_at = watched.settled_at;
+            hurried.watching.clone_from(&watched.watching);
         }
         self.probed = Some(Box::new(probed));
     }

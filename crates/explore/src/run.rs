@@ -405,8 +405,11 @@ impl Run<'_> {
                 return Err(Stop::Inapplicable);
             }
             Fault::Restart {} | Fault::Upgrade {} => self.kill_operator(),
-            Fault::DeletedChild { group, kind, .. } => {
+            Fault::DeletedChild { group, kind, after_restart, .. } => {
                 let child = self.child(fault).ok_or(Stop::Inapplicable)?;
+                if *after_restart {
+                    self.restart_at_rest().await?;
+                }
                 self.remark("the user deletes a child");
                 if !rig::delete(&self.cluster.client, group, kind, &child.path()).await {
                     return Err(Stop::Inapplicable);
@@ -464,6 +467,13 @@ impl Run<'_> {
         }
         self.end_fault(fault).await?;
         Ok(if fault.is_at_rest() { end..end } else { step..end })
+    }
+
+    /// Restarts the operator, and waits for the end of its first reconciliation, which would repair any object.
+    async fn restart_at_rest(&mut self) -> Result<(), Stop> {
+        self.kill_operator();
+        self.end_fault(&Fault::Restart {}).await?;
+        self.wait(|run| run.clock.quiet >= if run.is_watching() { run.reaction() } else { run.timing().settle }).await
     }
 
     /// Returns the object that a fault deletes. Of several with a generated name, it prefers one from the last step.
@@ -584,6 +594,7 @@ impl Run<'_> {
         let unwatched = self.unwatched();
         let mut state = self.cluster.interceptor.state();
         state.activity.unwatched = unwatched;
+        state.activity.watching = state.watching();
         state.expired.clear();
         state.rejections.end_step();
         if state.is_injected {
@@ -603,11 +614,12 @@ impl Run<'_> {
         if self.trial.is_none() || verdict.symptoms.is_empty() { Ok(()) } else { Err(Stop::Diverged(verdict.symptoms)) }
     }
 
-    /// Returns the resources whose expired watches the operator has yet to renew. One that it has not begun at its start
-    /// may only have waited for an object.
+    /// Returns the resources whose expired watches the operator has yet to renew. One that is closed at the end of an
+    /// undisturbed step has only waited for an object.
     fn unwatched(&self) -> BTreeSet<String> {
-        let start = self.activities.first().filter(|_| self.runner.rules.strictness == Strictness::Strict);
-        start.map(|start| &start.watched & &self.cluster.interceptor.state().expired).unwrap_or_default()
+        let usual = self.guide.and_then(|guide| guide.activities.get(self.last_step));
+        let usual = usual.filter(|_| self.runner.rules.strictness == Strictness::Strict);
+        usual.map(|usual| &usual.watching & &self.cluster.interceptor.state().expired).unwrap_or_default()
     }
 
     /// Returns the claims that the operator has deleted in this step of an undisturbed run, although Pods still use them.

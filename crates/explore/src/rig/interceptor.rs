@@ -16,9 +16,9 @@ use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::{BodyExt, StreamBody};
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use store::{Expect, Revision};
 use tokio::sync::watch;
 
@@ -57,6 +57,10 @@ pub(crate) struct State {
     pub awaited: BTreeSet<String>,
     /// The resources whose watches a fault has ended, and that the operator has not watched since.
     pub expired: BTreeSet<String>,
+    /// For each resource whose watch has expired, the oldest revision from which another can start.
+    compacted: BTreeMap<String, Revision>,
+    /// The resource of each watch, for as long as that is open.
+    watches: Vec<Weak<str>>,
     pub uses_kopf: bool,
     pub rejections: Rejections,
 }
@@ -96,6 +100,8 @@ impl Interceptor {
                 requests,
                 awaited,
                 expired: BTreeSet::new(),
+                compacted: BTreeMap::new(),
+                watches: Vec::new(),
                 uses_kopf,
                 rejections,
             }),
@@ -228,16 +234,18 @@ impl Interceptor {
         self.forward(request, user).await
     }
 
-    async fn watch(self: &Arc<Self>, request: Request, user: UserInfo, info: &RequestInfo) -> Response {
+    async fn watch(self: &Arc<Self>, mut request: Request, user: UserInfo, info: &RequestInfo) -> Response {
+        if self.state().is_compacted(&info.resource, &Query::parse(request.uri().query())) {
+            request.extensions_mut().insert(self.expired_watch.clone());
+            return self.forward(request, user).await;
+        }
         let response = self.forward(request.clone(), user.clone()).await;
         if !response.status().is_success() {
             return response;
         }
-        self.state().awaited.remove(&info.resource);
-        self.state().expired.remove(&info.resource);
-        self.state().activity.watched.insert(info.resource.clone());
+        let resource = self.state().note_watch(&info.resource);
         response.map(|body| {
-            let watch = HeldWatch { interceptor: self.clone(), resource: info.resource.clone(), request, user, body };
+            let watch = HeldWatch { interceptor: self.clone(), resource, request, user, body };
             Body::stream(StreamBody::new(stream::unfold(watch, |mut watch| async move {
                 let frame = watch.body.frame().await?;
                 let frame = if watch.expires().await { watch.body.frame().await? } else { frame };
@@ -294,6 +302,35 @@ impl Interceptor {
 }
 
 impl State {
+    /// Returns the resources that the operator is watching.
+    pub fn watching(&self) -> BTreeSet<String> {
+        self.watches.iter().filter_map(Weak::upgrade).map(|resource| resource.to_string()).collect()
+    }
+
+    /// Records a new watch, which counts as open for as long as the result lives.
+    fn note_watch(&mut self, resource: &str) -> Arc<str> {
+        self.awaited.remove(resource);
+        self.expired.remove(resource);
+        self.activity.watched.insert(resource.to_owned());
+        let open = Arc::from(resource);
+        self.watches.retain(|watch| watch.strong_count() > 0);
+        self.watches.push(Arc::downgrade(&open));
+        open
+    }
+
+    fn note_expiry(&mut self, resource: &str) {
+        self.awaited.insert(resource.to_owned());
+        self.expired.insert(resource.to_owned());
+        self.compacted.insert(resource.to_owned(), self.journal.revision());
+    }
+
+    /// Returns whether a watch needs events that an expiry has dropped. Only a new list can replace them.
+    fn is_compacted(&self, resource: &str, query: &Query) -> bool {
+        let start = query.get("resourceVersion").and_then(|text| text.parse::<Revision>().ok());
+        let start = start.filter(|start| *start > 0 && !query.flag("sendInitialEvents"));
+        start.zip(self.compacted.get(resource)).is_some_and(|(start, oldest)| start < *oldest)
+    }
+
     /// Notes a request of the operator, and returns whether it is served.
     fn admits(&mut self, request: &Request, info: &RequestInfo) -> bool {
         self.uses_kopf |= request.headers().get("user-agent").is_some_and(|it| it.as_bytes().starts_with(b"kopf/"));
@@ -356,7 +393,7 @@ impl State {
 /// A watch of the operator.
 struct HeldWatch {
     interceptor: Arc<Interceptor>,
-    resource: String,
+    resource: Arc<str>,
     request: Request,
     user: UserInfo,
     body: Body,
@@ -366,7 +403,7 @@ impl HeldWatch {
     /// Waits while events are held. If the watch then expires, replaces its body with the error.
     async fn expires(&mut self) -> bool {
         let (interceptor, mut watches) = (&self.interceptor, self.interceptor.watches.subscribe());
-        interceptor.state().activity.notified.insert(self.resource.clone());
+        interceptor.state().activity.notified.insert(self.resource.to_string());
         if !watches.borrow().holds(&self.resource) {
             return false;
         }
@@ -374,8 +411,7 @@ impl HeldWatch {
         let resource = &self.resource;
         let expires = watches.wait_for(|it| !it.holds(resource)).await.is_ok_and(|it| *it == Watches::Expired);
         if expires {
-            interceptor.state().awaited.insert(self.resource.clone());
-            interceptor.state().expired.insert(self.resource.clone());
+            interceptor.state().note_expiry(resource);
             self.request.extensions_mut().insert(interceptor.expired_watch.clone());
             self.body = interceptor.forward(self.request.clone(), self.user.clone()).await.into_body();
         }

@@ -149,7 +149,9 @@ pub(crate) struct Activity {
     pub attempts: usize,
     /// The resources that the operator began to watch.
     pub watched: BTreeSet<String>,
-    /// Those that it had watched since its start, but no longer did when the step ended, because a watch has expired.
+    /// Those that it was watching when the step ended.
+    pub watching: BTreeSet<String>,
+    /// Those whose watches have expired, and that it has not renewed although the references keep them open.
     pub unwatched: BTreeSet<String>,
     /// The resources of which it received events.
     pub notified: BTreeSet<String>,

@@ -202,12 +202,11 @@ impl Search<'_> {
                 actions[perturbation.step]
             ));
         }
-        let shortest = if run.last_step > last_step { reference } else { unprobed };
-        let mut replay = self.replay(&shortest.sequence.actions);
+        let mut replay = self.replay(&actions[..run.last_step.max(last_step)]);
         replay.perturbation = Some(perturbation.clone());
         // Without it, the same harm would pass if it came to occur without the fault too.
         replay.checks.oracles.extend(self.checks.oracles.get(&Oracle::History));
-        replay.children = reference::common_children(&shortest.runs.read());
+        replay.children = reference::common_children(&unprobed.runs.read());
         let report = &mut self.outcome.lock().report;
         match group(report, unprobed, perturbation, &symptom) {
             Some(finding) => finding.also_if.push(perturbation.to_string()),

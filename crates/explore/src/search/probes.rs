@@ -4,10 +4,13 @@ use super::{REFERENCES, Search};
 use crate::checks::Strictness;
 use crate::probe::{self, EffectiveEdit};
 use crate::recording::Recording;
-use crate::reference::Reference;
-use crate::scenario::Sequence;
-use crate::state::Symptom;
+use crate::reference::{self, Reference};
+use crate::scenario::{Action, Sequence};
+use crate::state::{Id, Symptom};
 use crate::{Error, Limit, Scope, pool};
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::time::Duration;
 
 impl Search<'_> {
     /// Gives each reference its probe. That is evidence for a pass, so it is not needed once there is a finding.
@@ -19,46 +22,105 @@ impl Search<'_> {
         {
             return Ok(());
         }
-        let deadline = self.share_of_time(5);
+        let prober = Prober { search: self, edits, deadline: self.share_of_time(4) };
         // The runs of one reference are parallel already.
-        let probed = pool::map(references, (self.jobs() / REFERENCES).max(1), self.room(), |reference| {
-            let is_extra = reference.sequence.is_extra(reference.sequence.first_new);
-            if is_extra && self.started.elapsed() >= deadline { Ok(None) } else { self.probed(reference, edits) }
-        })?;
+        let probed = pool::map(references, (self.jobs() / REFERENCES).max(1), self.room(), |it| prober.probed(it))?;
         for (reference, probed) in references.iter_mut().zip(probed) {
             probed.into_iter().for_each(|probed| reference.set_probed(probed));
         }
         Ok(())
     }
+}
 
-    /// Records the steps of a reference with the first probe to which the operator reacts in every undisturbed run.
-    fn probed(&self, reference: &Reference, edits: &[EffectiveEdit]) -> Result<Option<Reference>, Error> {
+struct Prober<'a> {
+    search: &'a Search<'a>,
+    edits: &'a [EffectiveEdit],
+    /// The time since the start of the search after which no further probe is recorded. The faults need the rest.
+    deadline: Duration,
+}
+
+impl Prober<'_> {
+    fn is_late(&self) -> bool {
+        self.search.started.elapsed() >= self.deadline
+    }
+
+    /// Records the steps of a reference with its probe: the first usable changes, and the recreation of the resources.
+    fn probed(&self, reference: &Reference) -> Result<Option<Reference>, Error> {
         let sequence = &reference.sequence;
         let runs = reference.runs.read();
         let subjects = probe::subjects(sequence, &runs[0]);
+        let mut attempts = probe::changes(&sequence.actions, &subjects, self.edits).into_iter();
+        let changed = attempts.find_map(|steps| self.extended(reference, steps, &subjects).transpose()).transpose()?;
+        if sequence.is_extra(sequence.first_new) {
+            return Ok(changed);
+        }
         let first = sequence.actions.len() + 1;
-        for steps in probe::candidates(&sequence.actions, &subjects, edits) {
-            let extended = Sequence::new([sequence.actions.clone(), steps].concat(), first);
-            let recorded = self.record(&extended, Some(reference))?;
-            if let Some(obstacle) = obstacle(&recorded, first) {
-                let steps = Sequence::describe(&extended.actions[sequence.actions.len()..]);
-                self.outcome.lock().hints.insert(format!("`{steps}` cannot serve as a probe: {obstacle}"));
-                continue;
-            }
-            let Some(probed) = self.reference_of_runs(extended, recorded, Some(reference))? else { continue };
-            if probed.runs.read().iter().all(|run| probe::ignored_kinds(&subjects, run, first).is_empty()) {
-                return Ok(Some(probed));
-            }
+        let mut remaining = subjects.clone();
+        if let Some(changed) = &changed {
+            let states = &changed.runs.read()[0].checkpoints[first..];
+            remaining.retain(|id| !states.iter().flat_map(|state| &state.created).any(|new| new.id == **id));
         }
-        if !sequence.is_extra(sequence.first_new) {
-            let message = format!(
-                "nothing shows that the operator still works after a fault in `{sequence}`, because it reacts to no \
-                further change; add a step that applies another version of each custom resource"
-            );
-            self.doubt(Some(Limit::Unverified), message);
+        let steps = probe::recreation(&sequence.actions, &remaining);
+        let probed = self.extended(changed.as_ref().unwrap_or(reference), steps, &remaining)?.or(changed);
+        let is_complete = |it: &Reference| probe::ignored_kinds(&subjects, &it.runs.read()[0], first).is_empty();
+        if !probed.as_ref().is_some_and(is_complete) {
+            let (limit, remedy) = match self.is_late() {
+                true => (Limit::Incomplete, "raise --time"),
+                false => (Limit::Unverified, "add a step with another version of each resource, to which it reacts"),
+            };
+            let message =
+                format!("nothing shows that the operator still works after a fault in `{sequence}`; {remedy}");
+            self.search.doubt(Some(limit), message);
         }
-        Ok(None)
+        Ok(probed)
     }
+
+    /// Records the steps of a reference followed by some `steps`, unless the runs disagree on their result, or the
+    /// operator ignores a kind of the `subjects` that they change.
+    fn extended(
+        &self,
+        reference: &Reference,
+        steps: Vec<Action>,
+        subjects: &BTreeSet<&Id>,
+    ) -> Result<Option<Reference>, Error> {
+        if steps.is_empty() {
+            return Ok(None);
+        }
+        let changed = subjects.iter().copied().filter(|id| steps.iter().any(|step| step.declares(id))).collect();
+        let unusable = |cause: &dyn Display| {
+            self.search
+                .outcome
+                .lock()
+                .hints
+                .insert(format!("`{}` cannot serve as a probe: {cause}", Sequence::describe(&steps)));
+            Ok(None)
+        };
+        if self.is_late() {
+            self.search.warn("some probes were shortened or left out; raise --time".to_owned());
+            return Ok(None);
+        }
+        let first = reference.sequence.actions.len() + 1;
+        let sequence = Sequence::new([&reference.sequence.actions[..], &steps].concat(), first);
+        let runs = self.search.record(&sequence, Some(reference))?;
+        if let Some(obstacle) = obstacle(&runs, first) {
+            return unusable(obstacle);
+        }
+        let Some(extended) = self.search.reference_of_runs(sequence, runs, Some(reference))? else { return Ok(None) };
+        if extended.runs.read().iter().any(|run| !probe::ignored_kinds(&changed, run, first).is_empty()) {
+            return unusable(&"the operator does not react");
+        }
+        match disagreements(&extended).difference(&disagreements(reference)).next() {
+            Some(id) => unusable(&format!("the undisturbed runs disagree on {id}")),
+            None => Ok(Some(extended)),
+        }
+    }
+}
+
+/// Returns the objects whose number or content varies between the runs of a reference without being generated.
+fn disagreements(reference: &Reference) -> BTreeSet<Id> {
+    let baseline = reference::guide(&reference.runs.read(), None).baseline;
+    let counts = baseline.masked().into_iter().filter(|(_, field)| field.is_none()).map(|(id, _)| id);
+    counts.chain(baseline.races().into_iter().map(|(id, _)| id)).collect()
 }
 
 /// Returns why every run has failed in the probe that starts at a step, unless the operator is at fault. The user has
