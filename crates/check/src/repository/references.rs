@@ -1,6 +1,7 @@
 //! An index of the objects that GitOps objects refer to: ConfigMaps, Secrets and Flux's sources.
 
-use super::fields::{entries, list, text};
+use super::fields::{entries, text};
+use super::flux::Artifact;
 use super::helm::{Release, Values};
 use super::{Build, paths};
 use crate::coverage::Gap;
@@ -41,10 +42,7 @@ impl References {
         for manifest in manifests {
             let names = match type_of(&manifest.value) {
                 ("", _, "ConfigMap" | "Secret") | ("source.toolkit.fluxcd.io", ..) => vec![manifest.name()],
-                // A generator is found by the names of its artifacts.
-                ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => {
-                    list(&manifest.value, &["spec", "artifacts"]).iter().map(|it| text(it, &["name"])).collect()
-                }
+                ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => Artifact::keys(&manifest.value),
                 _ => continue,
             };
             for name in names {

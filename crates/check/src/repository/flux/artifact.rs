@@ -1,12 +1,15 @@
 //! The copy rules of an ArtifactGenerator, which assemble an artifact from the files of other sources.
 
 use crate::input::Manifest;
-use crate::repository::fields::{list, text};
+use crate::repository::fields::{given, list, text};
 use crate::repository::references::{References, reference};
 use crate::repository::{paths, wildcard};
 use crate::unknown::contains_placeholder;
 use object::Value;
 use std::path::{Path, PathBuf};
+
+/// The key of the generators with a `pathPattern`. No artifact can have this name.
+const TEMPLATED: &str = "{}";
 
 /// A generated artifact.
 pub(in crate::repository) struct Artifact<'r> {
@@ -29,12 +32,25 @@ pub(in crate::repository) struct CopyRule {
 }
 
 impl<'r> Artifact<'r> {
+    /// Returns the names under which a generator is found: those of its artifacts, unless they are templates.
+    pub fn keys(generator: &Value) -> Vec<&str> {
+        if !text(generator, &["spec", "pathPattern"]).is_empty() {
+            return vec![TEMPLATED];
+        }
+        list(generator, &["spec", "artifacts"]).iter().map(|artifact| text(artifact, &["name"])).collect()
+    }
+
     /// Returns the source of a Kustomization, if a generator among the files assembles it.
     pub fn of(user: &Manifest, references: &'r References) -> Option<Self> {
         let source_ref = user.value.at(&["spec", "sourceRef"])?;
         let ["ExternalArtifact", namespace, name] = reference(source_ref, user.value.namespace()) else { return None };
         let generators = references.closest(["ArtifactGenerator", namespace, name], user);
-        let spec = generators.last()?.value.get("spec")?;
+        let Some(generator) = generators.last() else {
+            let templated = references.closest(["ArtifactGenerator", "", TEMPLATED], user);
+            let is_generated = templated.iter().any(|generator| may_generate(&generator.value, namespace, name));
+            return is_generated.then_some(Artifact { origin: None, rules: Vec::new(), is_known: false });
+        };
+        let spec = generator.value.get("spec")?;
         let artifact = list(spec, &["artifacts"]).iter().find(|artifact| text(artifact, &["name"]) == name)?;
         let rules = list(artifact, &["copy"]);
         let is_origin = |source: &&Value| {
@@ -44,7 +60,6 @@ impl<'r> Artifact<'r> {
         let origin = list(spec, &["sources"]).iter().find(is_origin);
         let is_known = origin.is_some()
             && generators.iter().all(|other| other.value.get("spec") == Some(spec))
-            && spec.get("pathPattern").is_none()
             && !rules.iter().any(contains_placeholder)
             && rules.iter().all(|rule| ["", "Overwrite", "Merge"].contains(&text(rule, &["strategy"])));
         Some(Artifact { origin, rules: rules.iter().map(CopyRule::new).collect(), is_known })
@@ -76,6 +91,18 @@ impl<'r> Artifact<'r> {
         };
         self.is_known && self.rules.iter().all(is_in_place)
     }
+}
+
+/// Returns whether some captures of a generator's `pathPattern`, such as `{app}`, give one of its artifacts a name.
+fn may_generate(generator: &Value, namespace: &str, name: &str) -> bool {
+    let fits = |template: &str, value: &str| {
+        let literals = template.split('{').map(|part| part.split_once('}').map_or(part, |(_, literal)| literal));
+        template.is_empty() || value.is_empty() || wildcard::matches(&Vec::from_iter(literals).join("*"), value)
+    };
+    list(generator, &["spec", "artifacts"]).iter().any(|artifact| {
+        let own_namespace = given(artifact, &["namespace"]).unwrap_or(generator.namespace());
+        fits(text(artifact, &["name"]), name) && fits(own_namespace, namespace)
+    })
 }
 
 impl CopyRule {
