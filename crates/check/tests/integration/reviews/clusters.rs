@@ -138,3 +138,33 @@ fn roots_in_one_directory_can_be_separate_clusters() {
     let report = review(&only_prod, &[of_test[0], ("apps/test/a.yaml", &database.replace("image: db", "image: a"))]);
     expect(&report, r#""action":"change""#, true);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn overlays_that_patch_the_path_of_a_shared_bootstrap_are_clusters() {
+    let kustomization = |name: &str, path: &str| {
+        format!(
+            "apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {{name: {name}, namespace: flux-system}}
+spec: {{interval: 1h, path: './{path}', prune: true, targetNamespace: flux-system, sourceRef: {{kind: GitRepository, name: fleet}}}}
+"
+        )
+    };
+    let overlay = "{resources: [../base], patches: [{path: path.yaml}]}";
+    let files = [
+        ("apps/flux-system/base/kustomization.yaml", "resources: [sync.yaml]"),
+        ("apps/flux-system/base/sync.yaml", &kustomization("flux-system", "clusters/${ENVIRONMENT}/${CLUSTER}")),
+        ("apps/flux-system/prod/kustomization.yaml", "resources: [../base]"),
+        ("apps/web/a.yaml", CONFIG_MAP),
+        ("clusters/prod/base/kustomization.yaml", "resources: [../../../apps/flux-system/prod, web.yaml]"),
+        ("clusters/prod/base/web.yaml", &kustomization("web", "apps/web")),
+        ("clusters/prod/00/kustomization.yaml", overlay),
+        ("clusters/prod/00/path.yaml", &kustomization("flux-system", "clusters/prod/00")),
+        ("clusters/prod/01/kustomization.yaml", overlay),
+        ("clusters/prod/01/path.yaml", &kustomization("flux-system", "clusters/prod/01")),
+    ];
+    let report = review(&files, &[("apps/web/a.yaml", &CONFIG_MAP.replace("settings", "BAD"))]);
+    assert_eq!(severities(&report, "RFC 1123"), ["error"], "{report}");
+    expect(&report, r#""clusters":2"#, true);
+}
