@@ -80,12 +80,14 @@ pub(crate) enum Cause {
     UnknownUpdate,
     /// The object was not validated, because of an unknown value.
     NoStandIn,
+    /// A change adds or edits an object that has no schema.
+    UncheckedChange,
 }
 
 impl Cause {
     /// Returns whether it cannot precede the change, because an unchanged object is not updated.
     pub fn needs_update(self) -> bool {
-        matches!(self, Cause::Update | Cause::UncheckedUpdate)
+        matches!(self, Cause::Update | Cause::UncheckedUpdate | Cause::UncheckedChange)
     }
 
     pub fn is_unknown_field(self) -> bool {

@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 19] = [
+const CAUSES: [Cause; 20] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -36,6 +36,7 @@ const CAUSES: [Cause; 19] = [
     Cause::InvalidMetadata,
     Cause::RelaxedRule,
     Cause::NoStandIn,
+    Cause::UncheckedChange,
 ];
 const METHODS: [Method; 4] = [Method::Create, Method::ClientSide, Method::ServerSide, Method::Replace];
 const UPDATES: [Update; 4] = [Update::Patch, Update::Force, Update::Accepted, Update::Skip];

@@ -131,6 +131,25 @@ pub(crate) fn judge(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement>
     Some(Judgement { needs_change, ..judgement })
 }
 
+/// Returns the warning of a review about an added or edited object that was not validated for lack of a schema.
+pub(crate) fn unchecked_change(judged: &[(Diagnostic, Judgement)], facts: &Facts) -> Option<(Diagnostic, Judgement)> {
+    let Facts { entry, settings, is_changed, previous, .. } = *facts;
+    // A leftover also lacks a previous version if the change has only stopped deploying it.
+    let is_reviewed = settings.reviews && is_changed && (previous.is_some() || !entry.deployer.is_unused());
+    if !is_reviewed || settings.options.ignore_missing_schemas {
+        return None;
+    }
+    let (unchecked, _) = judged.iter().find(|(_, judgement)| judgement.severity == Severity::Unchecked)?;
+    let remedy = match unchecked.cause {
+        Cause::ApiOfOtherVersion => "only other Kubernetes versions have its API; pass --kubernetes-version",
+        _ => "a CRD is missing; pass --schemas with the CRD or a catalog",
+    };
+    let message =
+        format!("the change was not validated, because {remedy}, or allow this with --ignore-missing-schemas");
+    let warning = Diagnostic::new(Severity::Warning, "", message).caused_by(Cause::UncheckedChange);
+    Some((warning, Judgement::of(Severity::Warning, None)))
+}
+
 /// The first rule that applies decides.
 fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
     let Facts { entry: Entry { manifest, deployer, .. }, settings, .. } = *facts;

@@ -445,7 +445,10 @@ impl<'a> Check<'a> {
                 previous,
                 old: change.map_or(&[], |change| change.old.entries),
             };
-            judged.push(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))).collect());
+            let mut found =
+                Judged::from_iter(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))));
+            found.extend(proof::unchecked_change(&found, &facts));
+            judged.push(found);
         }
         judged
     }

@@ -305,3 +305,56 @@ spec: {{policyName: a, validationActions: [Deny]}}
         assert_eq!(severities(&report, "denied request"), [severity], "{report}");
     }
 }
+
+const WIDGET: &str = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a}}";
+
+#[test]
+fn a_change_without_a_schema_gets_a_warning() {
+    let route = "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: a}, spec: {a: one}}";
+    let (edited, added) = (route.replace("one", "two"), route.replace("name: a", "name: b"));
+    let (commented, with_crd) = (format!("# a comment\n{route}"), format!("{WIDGETS}---\n{WIDGET}"));
+    let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", route)];
+    for (edit, warns) in [
+        (("apps/a.yaml", &edited), true),
+        (("apps/b.yaml", &added), true),
+        (("apps/a.yaml", &commented), false),
+        (("apps/b.yaml", &with_crd), false),
+    ] {
+        let roots = [repository(&files), repository(&[files[0], files[1], (edit.0, edit.1)])];
+        let [old, new] = roots.each_ref().map(|root| read_repository(&sources(root.path())));
+        for ignore_missing_schemas in [false, true] {
+            let options = check::Options { ignore_missing_schemas, ..Default::default() };
+            let settings = Settings { reviews: true, options, ..Settings::default() };
+            let report = run(&new, Some(&old), &settings).unwrap().json(&new.coverage);
+            let found = severities(&report, "not validated, because a CRD is missing; pass --schemas");
+            assert_eq!(found, Vec::from_iter((warns && !ignore_missing_schemas).then_some("warning")), "{report}");
+        }
+    }
+}
+
+#[test]
+fn no_crd_in_a_directory_of_schemas_is_silently_ignored() {
+    let yaml = WIDGETS.replace("{type: object}", "{type: object, required: [spec]}");
+    let crd = object::json::to_string(&object::yaml::parse(yaml.as_bytes()).unwrap());
+    let list = format!(r#"{{"items": [{crd}], "apiVersion": "v1", "kind": "List"}}"#);
+    let (indented, template) = (" ".repeat(200) + &crd, format!("{{{{ if .Values.crds }}}}\n{yaml}{{{{ end }}}}\n"));
+    let root = repository(&[("a.yaml", WIDGET)]);
+    let inventory = read_repository(&Sources { reviews: false, ..sources(root.path()) });
+    for (name, text, is_used) in [
+        ("widgets.json", &crd, true),
+        ("example.com/widget_v1.json", &crd, true),
+        ("all.json/widgets.yaml", &yaml, true),
+        ("deep/all.json", &list, true),
+        ("indented.json", &indented, true),
+        ("template.yaml", &template, false),
+        (TEMPLATE, &yaml, false),
+    ] {
+        let broken_schema = ("other_v1.json", r#"{"properties": {"apiVersion": "#);
+        let schemas = repository(&[CHART, broken_schema, ("other.yaml", "{{ a }}\nkind: {{ b }}"), (name, text)]);
+        let settings = Settings { schemas: vec![schemas.path().to_owned()], ..Settings::default() };
+        let report = run(&inventory, None, &settings).unwrap().json(&inventory.coverage);
+        assert_eq!(severities(&report, "Required value"), Vec::from_iter(is_used.then_some("error")), "{report}");
+        assert_eq!(severities(&report, "may have a CRD"), Vec::from_iter((!is_used).then_some("note")), "{report}");
+        expect(&report, "other_v1.json", false);
+    }
+}

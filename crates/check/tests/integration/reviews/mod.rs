@@ -109,10 +109,17 @@ fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
     compare_sources([old, new].map(|root| Sources { skip_kinds: skip_kinds(), ..sources(root) }))
 }
 
+/// Leaves out the warnings about changes without a CRD, which would satisfy any test that expects some warning.
 fn compare_sources([old, new]: [Sources; 2]) -> String {
     let old = read_repository(&old);
     let new = read_current(&new, Some(&old));
-    run(&new, Some(&old), &Settings { reviews: true, ..Settings::default() }).unwrap().json(&new.coverage)
+    let json = run(&new, Some(&old), &Settings { reviews: true, ..Settings::default() }).unwrap().json(&new.coverage);
+    let mut report = object::json::parse(json.as_bytes()).unwrap();
+    let mut findings = report.get("findings").unwrap().as_array().unwrap().to_vec();
+    findings
+        .retain(|finding| !finding.str_at(&["message"]).unwrap().contains("not validated, because a CRD is missing"));
+    report.set_at(&["findings"], findings.into());
+    object::json::to_string(&report)
 }
 
 fn sources(root: &Path) -> Sources {
