@@ -1,7 +1,7 @@
 //! The copy rules of an ArtifactGenerator, which assemble an artifact from the files of other sources.
 
 use crate::input::Manifest;
-use crate::repository::fields::{given, list, text};
+use crate::repository::fields::{given, list, spec_of, text};
 use crate::repository::references::{References, reference};
 use crate::repository::{paths, wildcard};
 use crate::unknown::contains_placeholder;
@@ -44,14 +44,17 @@ impl<'r> Artifact<'r> {
     pub fn of(user: &Manifest, references: &'r References) -> Option<Self> {
         let source_ref = user.value.at(&["spec", "sourceRef"])?;
         let ["ExternalArtifact", namespace, name] = reference(source_ref, user.value.namespace()) else { return None };
-        let generators = references.closest(["ArtifactGenerator", namespace, name], user);
-        let Some(generator) = generators.last() else {
-            let templated = references.closest(["ArtifactGenerator", "", TEMPLATED], user);
-            let is_generated = templated.iter().any(|generator| may_generate(&generator.value, namespace, name));
-            return is_generated.then_some(Artifact { origin: None, rules: Vec::new(), is_known: false });
+        let mut generators = references.closest(["ArtifactGenerator", namespace, name], user);
+        if generators.is_empty() {
+            generators = references.closest(["ArtifactGenerator", "", TEMPLATED], user);
+        }
+        let mut outputs = generators.iter().flat_map(|generator| Output::all(&generator.value, namespace, name));
+        let output = outputs.next_back()?;
+        let is_unique = outputs.all(|other| other == output);
+        let Output { spec, artifact, captures } = output;
+        let Some(captures) = captures else {
+            return Some(Artifact { origin: None, rules: Vec::new(), is_known: false });
         };
-        let spec = generator.value.get("spec")?;
-        let artifact = list(spec, &["artifacts"]).iter().find(|artifact| text(artifact, &["name"]) == name)?;
         let rules = list(artifact, &["copy"]);
         let is_origin = |source: &&Value| {
             let prefix = format!("@{}/", text(source, &["alias"]));
@@ -59,10 +62,10 @@ impl<'r> Artifact<'r> {
         };
         let origin = list(spec, &["sources"]).iter().find(is_origin);
         let is_known = origin.is_some()
-            && generators.iter().all(|other| other.value.get("spec") == Some(spec))
+            && is_unique
             && !rules.iter().any(contains_placeholder)
             && rules.iter().all(|rule| ["", "Overwrite", "Merge"].contains(&text(rule, &["strategy"])));
-        Some(Artifact { origin, rules: rules.iter().map(CopyRule::new).collect(), is_known })
+        Some(Artifact { origin, rules: rules.iter().map(|rule| CopyRule::new(rule, &captures)).collect(), is_known })
     }
 
     /// Translates a path in the artifact into the paths of the source that it may stand for.
@@ -93,22 +96,61 @@ impl<'r> Artifact<'r> {
     }
 }
 
-/// Returns whether some captures of a generator's `pathPattern`, such as `{app}`, give one of its artifacts a name.
-fn may_generate(generator: &Value, namespace: &str, name: &str) -> bool {
-    let fits = |template: &str, value: &str| {
-        let literals = template.split('{').map(|part| part.split_once('}').map_or(part, |(_, literal)| literal));
-        template.is_empty() || value.is_empty() || wildcard::matches(&Vec::from_iter(literals).join("*"), value)
-    };
-    list(generator, &["spec", "artifacts"]).iter().any(|artifact| {
-        let own_namespace = given(artifact, &["namespace"]).unwrap_or(generator.namespace());
-        fits(text(artifact, &["name"]), name) && fits(own_namespace, namespace)
-    })
+/// The placeholders of a `pathPattern`, such as `{app}`, with their values.
+type Captures = Vec<(String, String)>;
+
+/// An item of a generator's `artifacts` that can have a given name.
+#[derive(PartialEq)]
+struct Output<'r> {
+    spec: &'r Value,
+    artifact: &'r Value,
+    /// Absent if the name and the namespace do not show the value of each placeholder.
+    captures: Option<Captures>,
+}
+
+impl<'r> Output<'r> {
+    fn all(generator: &'r Value, namespace: &str, name: &str) -> Vec<Output<'r>> {
+        let spec = spec_of(generator);
+        let pattern = text(spec, &["pathPattern"]);
+        let output = |artifact: &'r Value| {
+            let own_name = text(artifact, &["name"]);
+            if pattern.is_empty() {
+                return (own_name == name).then_some(Output { spec, artifact, captures: Some(Vec::new()) });
+            }
+            let own_namespace = given(artifact, &["namespace"]).unwrap_or(generator.namespace());
+            let pairs = [(own_name, name), (own_namespace, namespace)];
+            let captures = Captures::from_iter(pairs.iter().filter_map(|(template, value)| capture(template, value)));
+            let is_complete = !render(pattern, &captures).contains('{');
+            let fits = pairs.iter().all(|(template, value)| may_fit(&render(template, &captures), value));
+            fits.then_some(Output { spec, artifact, captures: is_complete.then_some(captures) })
+        };
+        list(spec, &["artifacts"]).iter().filter_map(output).collect()
+    }
+}
+
+/// Returns the only placeholder of a template, with the value that turns the template into a text.
+fn capture(template: &str, text: &str) -> Option<(String, String)> {
+    let (prefix, rest) = template.split_once('{')?;
+    let (name, suffix) = rest.split_once('}')?;
+    let value = text.strip_prefix(prefix)?.strip_suffix(suffix).filter(|value| !value.is_empty())?;
+    Some((format!("{{{name}}}"), value.to_owned()))
+}
+
+fn render(template: &str, captures: &Captures) -> String {
+    captures.iter().fold(template.to_owned(), |text, (placeholder, value)| text.replace(placeholder, value))
+}
+
+/// Returns whether some values of its placeholders turn a template into a text. Either may be unknown.
+fn may_fit(template: &str, text: &str) -> bool {
+    let literals = template.split('{').map(|part| part.split_once('}').map_or(part, |(_, literal)| literal));
+    template.is_empty() || text.is_empty() || wildcard::matches(&Vec::from_iter(literals).join("*"), text)
 }
 
 impl CopyRule {
-    fn new(rule: &Value) -> Self {
+    fn new(rule: &Value, captures: &Captures) -> Self {
+        let written = ["from", "to"].map(|key| render(text(rule, &[key]), captures));
         // Both start with an alias, such as `@artifact/`.
-        let [source, target] = ["from", "to"].map(|key| text(rule, &[key]).split_once('/').map_or("", |(_, it)| it));
+        let [source, target] = written.each_ref().map(|path| path.split_once('/').map_or("", |(_, it)| it));
         let steps = Vec::from_iter(paths::within(source).iter().map(|step| step.to_string_lossy().into_owned()));
         let base = PathBuf::from_iter(steps.iter().take_while(|step| !paths::is_pattern(step)));
         let mut to = paths::within(target);

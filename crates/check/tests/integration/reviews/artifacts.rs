@@ -64,21 +64,21 @@ fn a_build_needs_its_bases_in_the_artifact() {
 
 #[test]
 #[ignore = "needs kubectl"]
-fn the_artifact_of_a_path_pattern_is_unknown() {
+fn the_name_of_an_artifact_shows_the_directory_of_a_path_pattern() {
     let flux = deployers("apps/shop/apps", "{from: '@m/apps/{team}/{app}/**', to: '@artifact/apps/{team}/{app}/'}");
     let flux = flux.replace("all, namespace: shop", "all, namespace: flux-system");
-    for (names, is_generated) in [
-        ("name: '{app}', namespace: '{team}'", true),
-        ("name: 'a{app}', namespace: shop", true),
-        ("name: '{app}-prod', namespace: '{team}'", false),
-        ("name: '{app}'", false),
+    for (names, expected) in [
+        ("name: '{app}', namespace: '{team}'", "data loss"),
+        ("name: '{app}', namespace: shop", "the files that the ArtifactGenerator assembles are unknown"),
+        ("name: '{team}{app}', namespace: shop", "the files that the ArtifactGenerator assembles are unknown"),
+        ("name: '{app}-prod', namespace: '{team}'", "is not in this repository"),
+        ("name: '{app}'", "is not in this repository"),
     ] {
         let artifacts = format!("pathPattern: '@m/apps/{{team}}/{{app}}'\n  artifacts: [{{{names}");
         let flux = flux.replace("artifacts: [{name: apps", &artifacts);
         let file = "apps/shop/apps/a.yaml";
         let report = review(&[("flux.yaml", &flux), (file, CLAIM)], &[(file, CONFIG_MAP)]);
-        expect(&report, "the files that the ArtifactGenerator assembles are unknown", is_generated);
-        expect(&report, "is not in this repository", !is_generated);
+        expect(&report, expected, true);
         assert!(severities(&report, "").contains(&"warning".to_owned()), "{report}");
     }
 }
