@@ -1,8 +1,8 @@
 //! Collects the confidential parts of a Secret, which an operator may copy to its log or to other objects.
 
 use crate::state::{
-    CREDENTIAL_KEYS, Passwords, credentials, is_unlike_name, may_be_password, named_passwords, names_credential,
-    printable, redact, text,
+    CREDENTIAL_KEYS, Passwords, credentials, fields, is_unlike_name, may_be_password, named_passwords,
+    names_credential, printable, redact, text,
 };
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -134,7 +134,7 @@ fn contents(secret: &Value) -> impl Iterator<Item = (&String, Vec<u8>)> {
     data.filter_map(|(key, value)| Some((key, STANDARD.decode(text(value)).ok()?)))
 }
 
-/// Returns the words of a line. If it is likely to have a password, any stretch of words between two delimiters counts.
+/// Returns the words and the fields of a line. If it is likely to have a password, any stretch of words between two delimiters counts.
 fn parts(line: &str) -> Vec<&str> {
     let lowercase = line.to_lowercase();
     let span = if SIGNS.iter().any(|sign| lowercase.contains(sign)) { 8 } else { 1 };
@@ -142,7 +142,7 @@ fn parts(line: &str) -> Vec<&str> {
     let starts = [0].into_iter().chain(ends.iter().map(|end| end + 1)).take(ends.len());
     let stretches =
         starts.enumerate().flat_map(|(index, start)| ends[index..].iter().take(span).map(move |end| start..*end));
-    stretches.filter(|range| LENGTHS.contains(&range.len())).map(|range| &line[range]).collect()
+    stretches.map(|range| &line[range]).chain(fields(line)).filter(|part| LENGTHS.contains(&part.len())).collect()
 }
 
 #[cfg(test)]
@@ -218,6 +218,7 @@ mod tests {
         for (value, password) in [
             ("url=pg://app:Zk3&pQ9;Lm2x@db-0.example.com/shop\nmax_connections = 100", "Zk3&pQ9;Lm2x"),
             ("password = Tr0ub4:dor3X", "Tr0ub4:dor3X"),
+            (r#""app" "Zk8&pQ2;vL9(w""#, "Zk8&pQ2;vL9(w"),
             ("scott/Oracle9Pass@db", "Oracle9Pass"),
             ("pg://app:Enc0ded%40Pass%2F9@db", "Enc0ded@Pass/9"),
             ("postgres://app:s3cr3t.pa55w0rd@db/shop", "s3cr3t.pa55w0rd"),

@@ -36,8 +36,8 @@ pub(crate) use loss::{Losses, is_secret_value};
 pub(crate) use object::{Change, Object, is_lock};
 pub(crate) use order::ORDER;
 pub(crate) use passwords::{
-    CREDENTIAL_KEYS, Passwords, credentials, is_unlike_name, mask_blocks, mask_paths, may_be_password, named_passwords,
-    names_credential, redact,
+    CREDENTIAL_KEYS, Passwords, credentials, fields, is_unlike_name, mask_blocks, mask_paths, may_be_password,
+    named_passwords, names_credential, redact,
 };
 pub(crate) use readiness::Readiness;
 pub(crate) use rules::Rules;

@@ -29,12 +29,18 @@ pub(crate) const CREDENTIAL_KEYS: [&str; 16] = [
     "token",
 ];
 
-/// The words that mark a value as the digest of something else.
-const DIGESTS: [&str; 4] = ["checksum", "digest", "hash", "@sha256"];
+/// Matches a name that ends in a word for a digest, with any value that follows it.
+static DIGEST: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r#"(?i)(?:checksum|digest|hash|sha256)(?:["']?[ \t]*[:=][ \t]*["']?[\w+/=-]+|$)"#).ok()
+});
+/// Matches a word within a name.
+static SYLLABLES: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new("[A-Z]?[a-z]{3,}|[A-Z]{4,}").ok());
+/// The punctuation that generated passwords have, and that names, paths and addresses lack.
+const SYMBOLS: &[u8] = b"!#$%&()*;<>?@^~";
 
 /// Matches the password in a URL, or the value of a setting whose name ends in a word for one.
 static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    Regex::new(r#"(?i)://[^\s:/@]*:([^\s/]+)@|(?:pass|passwd|password|pwd|secret|token)["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#).ok()
+    Regex::new(r#"(?i)://[^\s:/@]*:([^\s/]+)@|(?:pass|passwd|password|pwd|secret|token|(?:access|api|encryption|master|secret|signing)[_-]?key)["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#).ok()
 });
 
 /// Matches what can stand in the place of a credential: a switch, a variable, a template or the path of a file.
@@ -47,23 +53,33 @@ pub(crate) fn credentials<'a>(key: &str, value: &'a str) -> Vec<&'a str> {
     let is_bare = key.split('.').any(names_credential) && !value.trim().contains('\n');
     let mut found = if is_bare { vec![value.trim()] } else { named_passwords(value).collect() };
     found.retain(|text| !SETTING.iter().any(|setting| setting.is_match(text)));
-    let names_digest = |text: &str| DIGESTS.iter().any(|word| text.to_lowercase().contains(word));
-    for line in value.lines().filter(|line| !names_digest(key) && !names_digest(line)) {
-        let words = line.split(|c: char| !c.is_ascii_alphanumeric() && !"+/-_".contains(c));
-        found.extend(words.filter(|word| looks_random(word)));
+    if let Some(digest) = DIGEST.as_ref().filter(|digest| !digest.is_match(key)) {
+        for field in digest.split(value).flat_map(fields) {
+            let words = field.split(|c: char| !c.is_ascii_alphanumeric() && !"+/-_".contains(c));
+            let random = Vec::from_iter(words.filter(|word| looks_random(word)));
+            found.extend(if random.is_empty() && looks_random(field) { vec![field] } else { random });
+        }
     }
     found
+}
+
+/// Returns the parts of a text between spaces and quotation marks.
+pub(crate) fn fields(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\''))
 }
 
 /// Returns whether a word changes between kinds of characters more often than a name does, or is too long to be one.
 fn looks_random(word: &str) -> bool {
     let changes = word.as_bytes().array_windows().filter(|[a, b]| {
-        let is_mixed =
-            a.is_ascii_alphanumeric() && b.is_ascii_alphanumeric() && a.is_ascii_digit() != b.is_ascii_digit();
-        is_mixed || a.is_ascii_lowercase() && b.is_ascii_uppercase()
+        let are_alphanumeric = a.is_ascii_alphanumeric() && b.is_ascii_alphanumeric();
+        are_alphanumeric && a.is_ascii_digit() != b.is_ascii_digit()
+            || a.is_ascii_lowercase() && b.is_ascii_uppercase()
+            || SYMBOLS.contains(b)
     });
+    let readable: usize = SYLLABLES.iter().flat_map(|it| it.find_iter(word)).map(|syllable| syllable.len()).sum();
+    let is_jumbled = changes.count() * 5 >= word.len() && readable * 3 < word.len() * 2;
     let has_one_case = word.bytes().all(|c| c.is_ascii_uppercase()) || word.bytes().all(|c| c.is_ascii_lowercase());
-    word.len() >= 12 && changes.count() * 5 >= word.len() || word.len() >= 20 && has_one_case
+    word.len() >= 12 && is_jumbled || word.len() >= 20 && has_one_case
 }
 
 /// Returns whether a key is named like a credential, or like several.
@@ -160,6 +176,10 @@ mod tests {
             ("password.txt", "swordfish\n", "swordfish"),
             ("app.ini", &format!("[security]\nsalt = {hex}\nport = 1"), hex),
             ("dsn", "app:Xk93mQ7zLp41@tcp(db)/", "Xk93mQ7zLp41"),
+            ("userlist.txt", r#""app" "Zk8&pQ2;vL9(wX4<tR7""#, "Zk8&pQ2;vL9(wX4<tR7"),
+            ("HASH_SALT", hex, hex),
+            ("config", &format!(r#"{{"hashAlgorithm":"sha256","seed":"{hex}"}}"#), hex),
+            ("config", "s3ForcePathStyle: true\npeers: 10.0.0.1:5432,10.0.0.2:5432", ""),
             ("checksum", hex, ""),
             ("config", &format!("image: db@sha256:{hex}"), ""),
             ("config", "allow_empty_password = yes\nbearer_token: ${AUTH}\npassword: /run/secrets/db", ""),
