@@ -30,6 +30,7 @@ reconciled: dict[str, int] = {}
 is_adopted: dict[str, bool] = {}
 failures: list[OSError] = []
 marked: set[str] = set()
+locks: dict[str, str] = {}
 
 
 def find(path: str) -> Json:
@@ -49,9 +50,12 @@ def reconcile(database: Json) -> None:
     if "finalizes" in BUGS:
         is_deleted = "deletionTimestamp" in database["metadata"]
         finalizers = [] if is_deleted and not database["spec"].get("protected") else ["example.com/db"]
+        if is_deleted and "leaks-lock" in BUGS and locks.setdefault(name, uid) != uid:
+            return
         if database["metadata"].get("finalizers") != finalizers:
             send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": finalizers}})
         if is_deleted:
+            locks.pop(name, None)
             return
     if "defaults" in BUGS and "tier" not in database["spec"]:
         database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
@@ -67,6 +71,8 @@ def reconcile(database: Json) -> None:
         print(f'ERROR Reconciler error {{"name": "{name}", "error": "exists"}}', flush=True)
     if "repairs-own" in BUGS and is_adopted.setdefault(uid, bool(find(f"{CONFIG_MAPS}/{name}"))) and not find(f"{CONFIG_MAPS}/{name}"):
         return
+    if "rotates-once" in BUGS and (key := find(f"{CONFIG_MAPS}/key")):
+        send("POST", CONFIG_MAPS, {"metadata": {"name": f"rotation-{key['data']['version']}"}}, tolerated=409)
     if "needs-note" in BUGS and "note" not in database["spec"]:
         print(f'ERROR Reconciler error {{"name": "{name}", "error": "no note"}}', flush=True)
         return

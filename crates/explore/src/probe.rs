@@ -6,7 +6,8 @@ use crate::edit::Edit;
 use crate::evidence;
 use crate::inputs;
 use crate::recording::Recording;
-use crate::scenario::{Action, Manifest, Sequence, Step};
+use crate::rig::{Activity, Write};
+use crate::scenario::{Action, Sequence, Step};
 use crate::state::Id;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -24,18 +25,29 @@ pub(crate) struct EffectiveEdit {
     pub written: BTreeSet<Id>,
 }
 
-/// Returns the objects to which the operator has to react after a fault in the new steps of a sequence.
-///
-/// These are the custom resources that it handles. An operator without any reacts to built-in objects instead.
-pub(crate) fn subjects<'a>(sequence: &Sequence, run: &'a Recording) -> BTreeSet<&'a Id> {
-    let mut all = evidence::handled(&sequence.actions, run);
-    if all.is_empty() {
-        let reactions = run.activities.iter().filter(|activity| !activity.writes.is_empty());
-        all.extend(reactions.flat_map(|activity| &activity.user_writes).map(|write| &write.id));
+/// The objects that the new steps of a sequence have written, and to which the operator reacts.
+pub(crate) struct Subjects<'a> {
+    pub all: BTreeSet<&'a Id>,
+    /// Those for which a pass needs a reaction. A built-in object that was only created beside custom resources is not
+    /// among them, because the operator may just have waited for it.
+    pub required: BTreeSet<&'a Id>,
+}
+
+impl<'a> Subjects<'a> {
+    pub fn of(sequence: &Sequence, run: &'a Recording) -> Subjects<'a> {
+        let written = |activity: &'a Activity| activity.user_writes.iter().map(|write| &write.id);
+        let handled = evidence::handled(&sequence.actions, run);
+        // The reaction to a step with a custom resource shows nothing about its other objects.
+        let reactions =
+            run.activities.iter().filter(|it| !it.writes.is_empty() && !written(it).any(|id| handled.contains(id)));
+        let others = BTreeSet::from_iter(reactions.flat_map(written));
+        let new = BTreeSet::from_iter(run.activities.iter().skip(sequence.first_new).flat_map(written));
+        let candidates = [&handled & &new, handled.clone(), &others & &new, others.clone()];
+        let mut required = candidates.into_iter().find(|ids| !ids.is_empty()).unwrap_or_default();
+        let updated = run.checkpoints.iter().skip(sequence.first_new).flat_map(|state| &state.updated);
+        required.extend(updated.map(|(id, _)| id).filter(|id| others.contains(id) && new.contains(id)));
+        Subjects { all: &required | &(&others & &new), required }
     }
-    let new_writes = run.activities.iter().skip(sequence.first_new).flat_map(|activity| &activity.user_writes);
-    let changed = &all & &new_writes.map(|write| &write.id).collect();
-    if changed.is_empty() { all } else { changed }
 }
 
 /// Returns the lists of steps that can follow some `actions`, the best first. They restore the deleted files, and change
@@ -51,17 +63,15 @@ pub(crate) fn changes(actions: &[Action], subjects: &BTreeSet<&Id>, edits: &[Eff
     (0..count).map(|attempt| steps(attempt).flatten().cloned().collect()).collect()
 }
 
-/// Returns the steps that delete and recreate one object of each kind among the `subjects`, which takes every part of
-/// the operator. A deletion may wait for the resources that came later, so those go first.
+/// Returns the steps that delete and recreate the `subjects`, which takes every part of the operator. A deletion may
+/// wait for the resources that came later, so those go first.
 pub(crate) fn recreation(actions: &[Action], subjects: &BTreeSet<&Id>) -> Vec<Action> {
-    let files = Vec::from_iter(last_versions(actions).into_iter().map(|file| file.action));
-    let kinds = BTreeSet::from_iter(subjects.iter().map(|id| &id.kind));
-    let has_subject = |file: &Action, kind: &str| subjects.iter().any(|id| id.kind == kind && file.declares(id));
-    let first = kinds.iter().filter_map(|kind| files.iter().rposition(|file| has_subject(file, kind))).min();
-    let is_needed = |manifest: &Manifest| manifest.id.builtin_kind().is_empty() || kinds.contains(&manifest.id.kind);
-    let later = files[first.unwrap_or(files.len())..].iter().copied();
-    let recreated = later.filter(|file| file.manifests.iter().any(is_needed));
-    recreated.clone().rev().filter_map(Action::deletion).chain(recreated.cloned()).collect()
+    let has_subject = |file: &&Action| subjects.iter().any(|id| file.declares(id));
+    let has_resource = |file: &&Action| file.manifests.iter().any(|manifest| manifest.id.builtin_kind().is_empty());
+    let later = last_versions(actions).into_iter().map(|file| file.action).skip_while(|file| !has_subject(file));
+    let files = Vec::from_iter(later.filter(|file| has_subject(file) || has_resource(file)).cloned());
+    let deletions = Vec::from_iter(files.iter().rev().filter_map(Action::deletion));
+    [deletions, files].concat()
 }
 
 /// Returns the kinds of the `subjects` to which the operator has not reacted from the step `first` of a run on.
@@ -69,7 +79,9 @@ pub(crate) fn ignored_kinds<'a>(subjects: &BTreeSet<&'a Id>, run: &Recording, fi
     let mut ignored = BTreeSet::from_iter(subjects.iter().map(|id| id.kind.as_str()));
     let steps = Vec::from_iter(run.activities.iter().zip(&run.checkpoints).skip(first));
     for (index, (activity, _)) in steps.iter().enumerate() {
-        for change in activity.user_writes.iter().filter(|write| !write.is_deletion()) {
+        let changes = activity.user_writes.iter().filter(|write| !write.is_deletion());
+        let is_custom = |write: &Write| write.id.builtin_kind().is_empty();
+        for change in changes.clone().filter(|write| is_custom(write) || !changes.clone().any(is_custom)) {
             // The operator may first need the object of a later step.
             let reacts_later = steps[index..]
                 .iter()
@@ -140,6 +152,7 @@ fn covering(mut remaining: Vec<&EffectiveEdit>) -> Vec<&EffectiveEdit> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::scenario::Manifest;
     use serde_json::json;
 
     /// Parses steps such as `db1 -db1`. The letters are the kind and the name, and the digit is the version.
@@ -199,6 +212,7 @@ mod tests {
         for (steps, kinds, expected) in [
             ("Db1 Db2", "Db", "delete:Db2 Db2"),
             ("Db1 Secret1 User1", "Db", "delete:User1 delete:Db1 Db1 User1"),
+            ("Db1 User1", "Db User", "delete:User1 delete:Db1 Db1 User1"),
             ("Db1 User1", "User", "delete:User1 User1"),
             ("Secret1", "Secret", "delete:Secret1 Secret1"),
             ("Db1", "", ""),

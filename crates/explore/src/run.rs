@@ -473,7 +473,7 @@ impl Run<'_> {
     async fn restart_at_rest(&mut self) -> Result<(), Stop> {
         self.kill_operator();
         self.end_fault(&Fault::Restart {}).await?;
-        self.wait(|run| run.clock.quiet >= if run.is_watching() { run.reaction() } else { run.timing().settle }).await
+        self.wait(|run| run.clock.quiet >= run.timing().settle).await
     }
 
     /// Returns the object that a fault deletes. Of several with a generated name, it prefers one from the last step.
@@ -595,7 +595,6 @@ impl Run<'_> {
         let mut state = self.cluster.interceptor.state();
         state.activity.unwatched = unwatched;
         state.activity.watching = state.watching();
-        state.expired.clear();
         state.rejections.end_step();
         if state.is_injected {
             state.rejections.keep_only_recurring();
@@ -619,7 +618,7 @@ impl Run<'_> {
     fn unwatched(&self) -> BTreeSet<String> {
         let usual = self.guide.and_then(|guide| guide.activities.get(self.last_step));
         let usual = usual.filter(|_| self.runner.rules.strictness == Strictness::Strict);
-        usual.map(|usual| &usual.watching & &self.cluster.interceptor.state().expired).unwrap_or_default()
+        usual.map(|usual| self.cluster.interceptor.state().unwatched(&usual.watching)).unwrap_or_default()
     }
 
     /// Returns the claims that the operator has deleted in this step of an undisturbed run, although Pods still use them.

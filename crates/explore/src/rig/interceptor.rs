@@ -55,8 +55,6 @@ pub(crate) struct State {
     pub requests: BTreeSet<String>,
     /// The resources that the operator has yet to watch, after a start or an expiry.
     pub awaited: BTreeSet<String>,
-    /// The resources whose watches a fault has ended, and that the operator has not watched since.
-    pub expired: BTreeSet<String>,
     /// For each resource whose watch has expired, the oldest revision from which another can start.
     compacted: BTreeMap<String, Revision>,
     /// The resource of each watch, for as long as that is open.
@@ -99,7 +97,6 @@ impl Interceptor {
                 is_cut_off,
                 requests,
                 awaited,
-                expired: BTreeSet::new(),
                 compacted: BTreeMap::new(),
                 watches: Vec::new(),
                 uses_kopf,
@@ -302,15 +299,24 @@ impl Interceptor {
 }
 
 impl State {
-    /// Returns the resources that the operator is watching.
-    pub fn watching(&self) -> BTreeSet<String> {
-        self.watches.iter().filter_map(Weak::upgrade).map(|resource| resource.to_string()).collect()
+    /// Returns the number of the operator's open watches of each resource.
+    pub fn watching(&self) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
+        for resource in self.watches.iter().filter_map(Weak::upgrade) {
+            *counts.entry(resource.to_string()).or_default() += 1;
+        }
+        counts
+    }
+
+    /// Returns the resources whose watches have expired, and of which the operator now has fewer than is `usual`.
+    pub fn unwatched(&self, usual: &BTreeMap<String, usize>) -> BTreeSet<String> {
+        let watching = self.watching();
+        self.compacted.keys().filter(|resource| watching.get(*resource) < usual.get(*resource)).cloned().collect()
     }
 
     /// Records a new watch, which counts as open for as long as the result lives.
     fn note_watch(&mut self, resource: &str) -> Arc<str> {
         self.awaited.remove(resource);
-        self.expired.remove(resource);
         self.activity.watched.insert(resource.to_owned());
         let open = Arc::from(resource);
         self.watches.retain(|watch| watch.strong_count() > 0);
@@ -320,7 +326,6 @@ impl State {
 
     fn note_expiry(&mut self, resource: &str) {
         self.awaited.insert(resource.to_owned());
-        self.expired.insert(resource.to_owned());
         self.compacted.insert(resource.to_owned(), self.journal.revision());
     }
 

@@ -149,9 +149,9 @@ pub(crate) struct Activity {
     pub attempts: usize,
     /// The resources that the operator began to watch.
     pub watched: BTreeSet<String>,
-    /// Those that it was watching when the step ended.
-    pub watching: BTreeSet<String>,
-    /// Those whose watches have expired, and that it has not renewed although the references keep them open.
+    /// The number of its open watches of each resource when the step ended.
+    pub watching: BTreeMap<String, usize>,
+    /// The resources whose watches have expired, and that it has not renewed although the references keep them open.
     pub unwatched: BTreeSet<String>,
     /// The resources of which it received events.
     pub notified: BTreeSet<String>,

@@ -2,7 +2,7 @@
 
 use super::{REFERENCES, Search};
 use crate::checks::Strictness;
-use crate::probe::{self, EffectiveEdit};
+use crate::probe::{self, EffectiveEdit, Subjects};
 use crate::recording::Recording;
 use crate::reference::{self, Reference};
 use crate::scenario::{Action, Sequence};
@@ -48,35 +48,31 @@ impl Prober<'_> {
     fn probed(&self, reference: &Reference) -> Result<Option<Reference>, Error> {
         let sequence = &reference.sequence;
         let runs = reference.runs.read();
-        let subjects = probe::subjects(sequence, &runs[0]);
-        let mut attempts = probe::changes(&sequence.actions, &subjects, self.edits).into_iter();
-        let changed = attempts.find_map(|steps| self.extended(reference, steps, &subjects).transpose()).transpose()?;
+        let Subjects { all, required } = Subjects::of(sequence, &runs[0]);
+        let mut attempts = probe::changes(&sequence.actions, &all, self.edits).into_iter();
+        let changed = attempts.find_map(|steps| self.extended(reference, steps, &required).transpose()).transpose()?;
         if sequence.is_extra(sequence.first_new) {
             return Ok(changed);
         }
         let first = sequence.actions.len() + 1;
-        let mut remaining = subjects.clone();
-        if let Some(changed) = &changed {
-            let states = &changed.runs.read()[0].checkpoints[first..];
-            remaining.retain(|id| !states.iter().flat_map(|state| &state.created).any(|new| new.id == **id));
-        }
-        let steps = probe::recreation(&sequence.actions, &remaining);
-        let probed = self.extended(changed.as_ref().unwrap_or(reference), steps, &remaining)?.or(changed);
-        let is_complete = |it: &Reference| probe::ignored_kinds(&subjects, &it.runs.read()[0], first).is_empty();
-        if !probed.as_ref().is_some_and(is_complete) {
+        let steps = probe::recreation(&sequence.actions, &all);
+        let probed = self.extended(changed.as_ref().unwrap_or(reference), steps, &required)?.or(changed);
+        let ignored = probe::ignored_kinds(&required, &probed.as_ref().unwrap_or(reference).runs.read()[0], first);
+        if probed.is_none() || !ignored.is_empty() {
             let (limit, remedy) = match self.is_late() {
                 true => (Limit::Incomplete, "raise --time"),
                 false => (Limit::Unverified, "add a step with another version of each resource, to which it reacts"),
             };
+            let work = ignored.first().map_or("works".to_owned(), |kind| format!("reacts to a {kind}"));
             let message =
-                format!("nothing shows that the operator still works after a fault in `{sequence}`; {remedy}");
+                format!("nothing shows that the operator still {work} after a fault in `{sequence}`; {remedy}");
             self.search.doubt(Some(limit), message);
         }
         Ok(probed)
     }
 
     /// Records the steps of a reference followed by some `steps`, unless the runs disagree on their result, or the
-    /// operator ignores a kind of the `subjects` that they change.
+    /// operator ignores all the `subjects` that they change.
     fn extended(
         &self,
         reference: &Reference,
@@ -86,7 +82,8 @@ impl Prober<'_> {
         if steps.is_empty() {
             return Ok(None);
         }
-        let changed = subjects.iter().copied().filter(|id| steps.iter().any(|step| step.declares(id))).collect();
+        let changed: BTreeSet<_> =
+            subjects.iter().copied().filter(|id| steps.iter().any(|step| step.declares(id))).collect();
         let unusable = |cause: &dyn Display| {
             self.search
                 .outcome
@@ -106,7 +103,11 @@ impl Prober<'_> {
             return unusable(obstacle);
         }
         let Some(extended) = self.search.reference_of_runs(sequence, runs, Some(reference))? else { return Ok(None) };
-        if extended.runs.read().iter().any(|run| !probe::ignored_kinds(&changed, run, first).is_empty()) {
+        let is_idle = |run: &Recording| {
+            let ignored = probe::ignored_kinds(&changed, run, first);
+            !changed.is_empty() && changed.iter().all(|id| ignored.contains(id.kind.as_str()))
+        };
+        if extended.runs.read().iter().any(is_idle) {
             return unusable(&"the operator does not react");
         }
         match disagreements(&extended).difference(&disagreements(reference)).next() {
