@@ -42,6 +42,9 @@ pub(super) enum Unavailable {
     Undecided,
     #[error(transparent)]
     Template(#[from] template::Error),
+    /// A template fails whatever the unknown parameters are.
+    #[error(transparent)]
+    Broken(template::Error),
 }
 
 /// One set of parameters for each Application.

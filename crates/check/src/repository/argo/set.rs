@@ -10,7 +10,7 @@ use crate::proof::Doubt;
 use crate::repository::fields::{entries, given, is_true, list, nodes, spec_of, text};
 use crate::repository::helm::{Owner, computes_with};
 use crate::repository::{Build, Context};
-use crate::unknown::{Unknowns, contains_placeholder, has_placeholder};
+use crate::unknown::{Unknowns, contains_placeholder, has_placeholder, replace_placeholders};
 use object::selector::Labels;
 use object::{Map, Value, json, map, yaml};
 use std::collections::{BTreeSet, HashMap};
@@ -100,6 +100,13 @@ pub(in crate::repository) fn generate(
         let common_doubt = (is_approximate || is_assumed || is_filtered).then_some(Doubt::UnknownParameters);
         let decisive = [template.get("spec"), spec.get("templatePatch"), Some(generator)];
         let instantiate = |parameters: &Value| {
+            if let Some(error) = [&template]
+                .into_iter()
+                .chain(spec.get("templatePatch"))
+                .find_map(|it| syntax.certain_failure(it, parameters))
+            {
+                return Err(Unavailable::Broken(error));
+            }
             // A placeholder would select one branch, and a review would miss the objects of the others.
             if context.sources.reviews && decisive.iter().flatten().any(|part| is_undecided(part, parameters)) {
                 return Err(Unavailable::Undecided);
@@ -126,7 +133,8 @@ pub(in crate::repository) fn generate(
             }
             Err(cause) => {
                 build.opaque(Opaque::Generator, Vec::new());
-                if !is_open && common_doubt.is_none() && is_mistake(&cause) {
+                let is_certain = !is_open || matches!(cause, Unavailable::Broken(_));
+                if is_certain && common_doubt.is_none() && is_mistake(&cause) {
                     owner.fail("template", &format!("failed to generate Applications: {cause}"), build);
                     continue;
                 }
@@ -192,20 +200,32 @@ fn share_selectors(applications: &mut [Application]) {
 /// Returns whether Argo CD would fail too. It has a few functions that are not available here.
 fn is_mistake(cause: &Unavailable) -> bool {
     let lacks = |name: &&str| cause.to_string().ends_with(&format!("function {name:?} not defined"));
-    matches!(cause, Unavailable::Template(_) | Unavailable::Rejected(_))
+    matches!(cause, Unavailable::Template(_) | Unavailable::Broken(_) | Unavailable::Rejected(_))
         && !["normalize", "slugify", "fromYamlArray", "tpl"].iter().any(lacks)
 }
 
 fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
     let mut seen = std::collections::HashSet::new();
-    for name in applications.iter().filter(|it| !it.is_open && it.doubt.is_none()).map(|it| it.value.name()) {
-        let fault = match object::names::dns1123_subdomain(name).is_empty() {
+    for application in applications.iter().filter(|it| matches!(it.doubt, None | Some(Doubt::ClusterSelector))) {
+        let name = application.value.name();
+        let is_valid = match application.is_open {
+            true => may_become_valid(name),
+            false => object::names::dns1123_subdomain(name).is_empty(),
+        };
+        let fault = match is_valid {
             false => "is not a lowercase RFC 1123 subdomain",
-            true if seen.insert(name) => continue,
+            true if application.is_open || seen.insert(name) => continue,
             true => "is generated more than once",
         };
         owner.fail("template.metadata.name", &format!("the Application name {name:?} {fault}"), build);
     }
+}
+
+/// Returns whether the name of an Application for an unknown cluster can be valid. A label that is not known is left as
+/// `{{metadata.labels.KEY}}`, or becomes `<no value>` or an empty string.
+fn may_become_valid(name: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-.".contains(c);
+    name.contains("metadata.") || name.contains('<') || replace_placeholders(name, "").chars().all(is_allowed)
 }
 
 /// Spells out Argo CD's `normalize` in a pipeline with the functions of Sprig.
@@ -311,6 +331,16 @@ impl Syntax {
             }
             Value::Object(fields) => Value::Object(fields.iter().map(field).collect::<Result<_, template::Error>>()?),
             other => other.clone(),
+        })
+    }
+
+    /// Returns the error of a string that cannot be parsed, or that fails although it needs no unknown parameter.
+    fn certain_failure(self, value: &Value, parameters: &Value) -> Option<template::Error> {
+        nodes(value, |_, _| false).find_map(|(_, node)| {
+            let text = node.as_str()?;
+            let error = self.render(text, parameters).err()?;
+            let needs_cluster = text.contains("metadata") || is_undecided(node, parameters);
+            (!needs_cluster || Template::parse("", &expand_normalize(text), Functions::Sprig).is_err()).then_some(error)
         })
     }
 

@@ -224,3 +224,30 @@ fn an_unevaluated_set_deletes_the_application_of_a_renamed_directory() {
         assert_eq!(severities(&report, "can delete objects").contains(&"warning".to_owned()), is_reported, "{report}");
     }
 }
+
+#[test]
+fn a_template_that_fails_for_every_cluster_is_an_error() {
+    let strict = "goTemplate: true, goTemplateOptions: [missingkey=error]";
+    for (setting, name, is_error) in [
+        (strict, "web-{{.name}}", false),
+        (strict, "web-{{.metadata.labels.env}}", false),
+        (strict, r#"web-{{index (splitList "-" .name) 5}}"#, false),
+        (GO, "web-{{.metadata.labels.env}}", false),
+        (GO, r#"{{index .metadata.labels "env"}}-web"#, false),
+        ("", "web-{{metadata.labels.env}}", false),
+        (strict, "web-{{name}}", true),
+        (strict, "web-{{metadata.labels.env}}", true),
+        (strict, "web-{{.name}", true),
+        (strict, "web-{{.nane}}", true),
+        (strict, "Web_{{.name}}", true),
+        ("", "web-{{.name}}", true),
+    ] {
+        for clusters in ["{clusters: {}}", "{clusters: {selector: {matchLabels: {a: b}}}}"] {
+            let set = set(clusters, setting);
+            let (start, rest) = set.split_once("template: {metadata: {name: '").unwrap();
+            let (_, end) = rest.split_once('\'').unwrap();
+            let report = add_set(&format!("{start}template: {{metadata: {{name: '{name}'{end}"));
+            assert_eq!(severities(&report, "").contains(&"error".to_owned()), is_error, "{name}: {report}");
+        }
+    }
+}
