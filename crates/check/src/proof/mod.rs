@@ -2,7 +2,6 @@
 //!
 //! An error needs a proof: a root that deploys the object, known inputs, and the rejection by that cluster's server.
 
-mod crd;
 mod patch;
 
 use crate::field;
@@ -11,8 +10,8 @@ use crate::input::origin::{Origin, follow};
 use crate::input::{path, type_of};
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Entry, Method, Opaque, Retained, Tool, is_rbac};
-use crate::repository::calls;
 use crate::repository::fields::{given, is_true, list};
+use crate::repository::{calls, understood};
 use crate::settings::{FieldValidation, Settings};
 use object::Value;
 use runtime::internal::Semantics;
@@ -28,7 +27,6 @@ pub(crate) enum Doubt {
     NodePortRange,
     CatalogVersion,
     BorrowedCrd,
-    ReplacedCrd,
     UnknownApi,
     LiveObject,
     LiveValue,
@@ -58,7 +56,6 @@ impl Doubt {
                 "the cluster may have another version of the schema; --validate=strict trusts this one"
             }
             Doubt::BorrowedCrd => "the cluster is not known to have this version of the CRD",
-            Doubt::ReplacedCrd => "a deployer that was not rendered may install another version of the CRD",
             Doubt::UnknownApi => "the chart renders it only for an API that the cluster is not known to have",
             Doubt::LiveObject => "it may be a patch of an object that the cluster has",
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
@@ -227,6 +224,20 @@ impl Facts<'_> {
     /// Returns whether the object is deployed to a real cluster whose version the user has not named.
     fn may_have_other_version(&self) -> bool {
         self.settings.versions.is_empty() && (self.entry.deployer.site.is_cluster || self.entry.manifest.is_of_release)
+    }
+
+    /// Returns why another version of the CRD may accept the object.
+    fn doubt_about_crd(&self, error: &Diagnostic) -> Option<Doubt> {
+        let of_every_version = understood::rejections(&self.entry.manifest.value);
+        if self.settings.is_thorough() && of_every_version.iter().any(|it| it.field == error.field) {
+            return None;
+        }
+        // The plain directories beside a cluster are applied to it by hand, so they have its versions of the CRDs.
+        let may_differ_from_catalog = error.cause == Cause::CatalogRule
+            && self.settings.validation != Some(FieldValidation::Strict)
+            && !self.is_changed
+            && self.revision.deployers.iter().any(|other| other.site.is_cluster);
+        may_differ_from_catalog.then_some(Doubt::CatalogVersion).or(self.has_borrowed_crd.then_some(Doubt::BorrowedCrd))
     }
 
     /// Returns whether an unknown Helm value can reach the cause of an error. That of a rejected update is a changed field.

@@ -41,8 +41,7 @@ impl Facts<'_> {
         if omissions.iter().all(|omission| omission.error.field.contains('[')) {
             return false;
         }
-        is_shared && references::may_be_rendered_by_other(&self.entry, self.revision)
-            || deployer.merges(manifest) && self.is_fragment(&omissions)
+        deployer.merges(manifest) && self.is_fragment(&omissions)
     }
 
     /// Returns whether another field manager applies the same object with an omitted field. All deployers of one tool
@@ -59,14 +58,16 @@ impl Facts<'_> {
         copies.any(|copy| omissions.iter().any(|omission| copy.manifest.field(&omission.error.field).is_some()))
     }
 
-    /// Returns whether the object has no content, or lacks too much of one that the cluster's installer may have
-    /// created. A slip drops one part, or turns it into an unknown field.
+    /// Returns whether the object has no content, or lacks too much of one that the cluster's installer or an unknown
+    /// release may have created. A slip drops one part, or turns it into an unknown field.
     fn is_fragment(&self, omissions: &[Omission]) -> bool {
         let parts: HashSet<&[String]> = omissions.iter().map(|omission| omission.part.as_slice()).collect();
         let mut keys = entries(&self.entry.manifest.value, &[]).map(|(key, _)| key);
         let has_only_metadata = keys.all(|key| ["apiVersion", "kind", "metadata"].contains(&key));
-        let may_be_installed = self.entry.manifest.value.namespace() == "kube-system" && parts.len() > 1;
-        (has_only_metadata || may_be_installed) && !self.diagnostics.iter().any(|it| it.cause.is_unknown_field())
+        let may_exist = self.entry.manifest.value.namespace() == "kube-system"
+            || references::may_be_rendered_by_other(&self.entry, self.revision);
+        (has_only_metadata || parts.len() > 1 && may_exist)
+            && !self.diagnostics.iter().any(|it| it.cause.is_unknown_field())
     }
 }
 

@@ -32,7 +32,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("Application", "source:Source sources:[Source] sourceHydrator:Hydrator destination:Destination"),
     ("Application", "syncPolicy:SyncPolicy project:Live ignoreDifferences:Hold info revisionHistoryLimit"),
     ("Destination", "name:Text namespace:Text server:Text"),
-    ("SyncPolicy", "automated:Automated syncOptions:Items retry managedNamespaceMetadata:Metadata"),
+    ("SyncPolicy", "automated:Automated syncOptions:[Text] retry managedNamespaceMetadata:Metadata"),
     ("Metadata", "labels annotations"),
     ("Automated", "allowEmpty:Flag enabled:Flag prune:Flag selfHeal:Flag"),
     ("Hydrator", "drySource:Source syncSource:Live hydrateTo:Live"),
@@ -237,9 +237,11 @@ fn leaves<'a>(type_name: &str, path: &str, value: &'a Value) -> Vec<Leaf<'a>> {
                 let required = REQUIRED.iter().filter(|(name, _)| *name == type_name).flat_map(|(_, keys)| *keys);
                 let absent = required.filter(|key| value.get(key).is_none_or(Value::is_null));
                 pending.extend(absent.map(|key| (ABSENT, field::child(&path, key), &Value::Null)));
-                for (key, value) in entries(value, &[]).filter(|(_, child)| is_set(child)) {
+                for (key, value) in entries(value, &[]).filter(|(_, child)| !child.is_null()) {
                     let path = field::child(&path, key);
                     match fields_of(type_name).find(|(name, _)| *name == key) {
+                        // An empty value has no effect, but it can have the wrong type.
+                        None | Some((_, "" | LIVE | HOLD)) if !is_set(value) => {}
                         Some((_, inner)) => pending.push((inner, path, value)),
                         None => found.push(Leaf { path, type_name: None, value }),
                     }
@@ -308,6 +310,8 @@ mod tests {
             ("ChartTemplate", "{kind: HelmChart, spec: {chart: db}}", "a.spec.sourceRef"),
             ("PostBuild", "{substitute: {A: a, B: 1, C: false, D: null}}", "a.substitute.B a.substitute.C"),
             ("PostBuild", "{substitute: [a]}", "a.substitute"),
+            ("SyncPolicy", "{automated: false, syncOptions: [{Prune: true}]}", "a.automated a.syncOptions[0]"),
+            ("SyncPolicy", "{automated: {prune: false}, syncOptions: [], later: false}", ""),
             ("Helm", "{parameters: [{name: a, value: 1}]}", "a.parameters[0].value"),
         ] {
             let faults = malformed_fields_at(type_name, "a", &object::yaml::parse(value.as_bytes()).unwrap());

@@ -163,13 +163,17 @@ fn an_incomplete_object_may_patch_that_of_a_release() {
         "source: {repoURL: 'https://charts.example', chart: web}, destination: {name: in-cluster, namespace: a}";
     let applications = application("ServerSideApply=true") + &argo("web", source);
     let repository = Repository::new(&[("shop.yaml", &applications)]);
-    let partial = |name| object("v1", "Service", name, "spec: {sessionAffinity: None}");
+    let partial =
+        |name| object("apps/v1", "Deployment", name, "spec: {template: {spec: {containers: [{name: a, image: a}]}}}");
     repository.write("apps/a.yaml", &partial("db"));
-    repository.reports(".", &["error: Service db: spec.ports: Required value"]);
+    repository.reports(".", &["error: Deployment db: spec.selector", "error: Deployment db: spec.template"]);
+    repository.write("apps/a.yaml", &object("v1", "Service", "web-metrics", "spec: {sessionAffinity: None}"));
+    repository.reports(".", &["error: Service web-metrics: spec.ports: Required value"]);
     repository.commit();
     repository.write("apps/a.yaml", &partial("web-metrics"));
-    repository.reports(".", &["it may be a patch of an object that the cluster has"]);
-    repository.reports("--base HEAD .", &["error: Service web-metrics: spec.ports: Required value"]);
+    repository.reports(".", &["it may be a patch of an object that the cluster has"; 2]);
+    repository
+        .reports("--base HEAD .", &["error: Deployment web-metrics: spec.selector", "error: Deployment web-metrics"]);
 }
 
 #[test]
@@ -243,24 +247,6 @@ fn a_second_deployer_excuses_only_the_fields_that_it_sets() {
     assert!(repository.expect(".", 0, &["", "", ""]).contains("0 errors"));
     repository.write("other/a.yaml", &partial);
     repository.reports(".", &["error: Deployment web: spec.template.spec.containers[1].image"; 2]);
-}
-
-#[test]
-fn a_chart_that_was_not_rendered_may_replace_the_crd_of_its_project() {
-    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gs.updater.x.io},
-  spec: {group: updater.x.io, scope: Namespaced, names: {plural: gs, kind: G}, versions: [{name: v1, served: true,
-  storage: true, schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}}]}}";
-    let repository = Repository::isolated(&[("apps/crd.yaml", crd)]);
-    for (chart, name, size, expected) in [
-        ("updater", "g", "large", "may install another version of the CRD"),
-        ("other", "g", "large", "error: G g: size"),
-        ("updater", "G", "1", "error: G G: metadata.name"),
-    ] {
-        let source = format!("source: {{repoURL: 'https://charts.example', chart: {chart}, targetRevision: 1.0.0}}");
-        repository.write("shop.yaml", &(application("") + &argo("updater", &source)));
-        repository.write("apps/g.yaml", &object("updater.x.io/v1", "G", name, &format!("size: {size}")));
-        repository.reports(".", &[expected]);
-    }
 }
 
 #[test]
