@@ -22,7 +22,10 @@ impl Facts<'_> {
     pub(super) fn may_be_patch(&self, error: &Diagnostic) -> bool {
         let Entry { manifest, deployer, .. } = self.entry;
         let omissions = Vec::from_iter(self.diagnostics.iter().filter_map(|error| Omission::of(error, manifest)));
-        if Omission::of(error, manifest).is_none() || manifest.value.name().is_empty() {
+        let Some(Omission { part, .. }) = Omission::of(error, manifest) else { return false };
+        // The deployer removes what it has applied before.
+        let was_applied = self.previous.is_some_and(|old| follow(&old.manifest.value, &part).is_some());
+        if was_applied || manifest.value.name().is_empty() {
             return false;
         }
         if deployer.may_patch(&manifest.value) {

@@ -168,7 +168,7 @@ pub(crate) fn rejections(object: &Value) -> Vec<Diagnostic> {
 /// Returns the path and the fault of each field that is missing or has a wrong type, in a value that is at `path`.
 pub(super) fn malformed_fields_at(type_name: &str, path: &str, value: &Value) -> Vec<(String, &'static str)> {
     let demand = |leaf: &Leaf| match (leaf.type_name?, leaf.value) {
-        (_, Value::String(text)) if has_placeholder(text) || text.contains("{{") => None,
+        (_, Value::String(text)) if has_placeholder(text) => None,
         (TEXT, Value::String(_)) | (FLAG, Value::Bool(_)) | (ITEMS, Value::Array(_)) | ("" | LIVE | HOLD, _) => None,
         (SPAN, Value::String(text)) if is_span(text) => None,
         (COUNT, Value::Int(_) | Value::Float(_)) => None,
@@ -312,6 +312,7 @@ mod tests {
             ("PostBuild", "{substitute: [a]}", "a.substitute"),
             ("SyncPolicy", "{automated: false, syncOptions: [{Prune: true}]}", "a.automated a.syncOptions[0]"),
             ("SyncPolicy", "{automated: {prune: false}, syncOptions: [], later: false}", ""),
+            ("Automated", "{prune: '{{.prune}}'}", "a.prune"),
             ("Helm", "{parameters: [{name: a, value: 1}]}", "a.parameters[0].value"),
         ] {
             let faults = malformed_fields_at(type_name, "a", &object::yaml::parse(value.as_bytes()).unwrap());

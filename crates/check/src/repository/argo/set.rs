@@ -113,7 +113,9 @@ pub(in crate::repository) fn generate(
             }
             let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());
             let cluster_selector = selector.unwrap_or_default();
-            let doubt = (!cluster_selector.is_empty()).then_some(Doubt::ClusterSelector).max(common_doubt);
+            // A review fails only on what a change breaks, which needs no matching cluster.
+            let may_be_unused = !cluster_selector.is_empty() && !context.sources.reviews;
+            let doubt = may_be_unused.then_some(Doubt::ClusterSelector).max(common_doubt);
             Ok(Application {
                 value: instantiate(spec, &template, parameters, syntax)?,
                 is_open,

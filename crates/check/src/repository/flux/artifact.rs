@@ -1,7 +1,7 @@
 //! The copy rules of an ArtifactGenerator, which assemble an artifact from the files of other sources.
 
 use crate::input::Manifest;
-use crate::repository::fields::{given, list, spec_of, text};
+use crate::repository::fields::{given, is_true, list, spec_of, text};
 use crate::repository::references::{References, reference};
 use crate::repository::{paths, wildcard};
 use crate::unknown::contains_placeholder;
@@ -63,6 +63,8 @@ impl<'r> Artifact<'r> {
         let origin = list(spec, &["sources"]).iter().find(is_origin);
         let is_known = origin.is_some()
             && is_unique
+            // The generator then deletes a namespace with its last artifact.
+            && !is_true(spec, &["namespaces", "prune"])
             && !rules.iter().any(contains_placeholder)
             && rules.iter().all(|rule| ["", "Overwrite", "Merge"].contains(&text(rule, &["strategy"])));
         Some(Artifact { origin, rules: rules.iter().map(|rule| CopyRule::new(rule, &captures)).collect(), is_known })

@@ -64,6 +64,16 @@ fn a_build_needs_its_bases_in_the_artifact() {
 
 #[test]
 #[ignore = "needs kubectl"]
+fn a_generator_that_prunes_namespaces_may_delete_more_than_its_artifact() {
+    let flux = deployers("", "{from: '@m/apps/**', to: '@artifact/'}");
+    for (setting, is_unknown) in [("", false), ("  namespaces: {strategy: Managed, prune: true}", true)] {
+        let files = [("flux.yaml", &*format!("{flux}{setting}")), ("apps/a.yaml", CONFIG_MAP), ("apps/b.yaml", CLAIM)];
+        expect(&review(&files, &[("apps/a.yaml", "")]), "not compared: Kustomization", is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
 fn the_name_of_an_artifact_shows_the_directory_of_a_path_pattern() {
     let flux = deployers("apps/shop/apps", "{from: '@m/apps/{team}/{app}/**', to: '@artifact/apps/{team}/{app}/'}");
     let flux = flux.replace("all, namespace: shop", "all, namespace: flux-system");

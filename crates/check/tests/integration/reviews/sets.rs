@@ -251,3 +251,10 @@ fn a_template_that_fails_for_every_cluster_is_an_error() {
         }
     }
 }
+
+#[test]
+fn a_change_must_not_break_the_files_of_selected_clusters() {
+    let set = set("{clusters: {selector: {matchLabels: {a: b}}}}", "");
+    let report = review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("apps/b.yaml", "kind: [")]);
+    assert!(severities(&report, "").contains(&"error".to_owned()), "{report}");
+}

@@ -178,6 +178,20 @@ fn an_incomplete_object_may_patch_that_of_a_release() {
 
 #[test]
 #[ignore = "needs git"]
+fn a_patch_cannot_drop_a_field_that_it_has_applied() {
+    let options = application("ServerSideApply=true, Validate=false");
+    let repository = Repository::new(&[("shop.yaml", &options), ("apps/a.yaml", &web(""))]);
+    repository.commit();
+    repository.write("apps/a.yaml", &web("").replace("        image: app\n", ""));
+    repository.reports(".", &["it may be a patch of an object that the cluster has"]);
+    repository.reports(
+        "--base HEAD --ignore-missing-schemas .",
+        &["error: Deployment web: spec.template.spec.containers[1].image"],
+    );
+}
+
+#[test]
+#[ignore = "needs git"]
 fn a_change_must_not_leave_a_patch_without_its_object() {
     let other = argo("other", "source: {repoURL: git, path: other}");
     let service = |name, spec| object("v1", "Service", name, &format!("spec: {{{spec}}}"));
