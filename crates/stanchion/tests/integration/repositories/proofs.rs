@@ -184,10 +184,7 @@ fn a_patch_cannot_drop_a_field_that_it_has_applied() {
     repository.commit();
     repository.write("apps/a.yaml", &web("").replace("        image: app\n", ""));
     repository.reports(".", &["it may be a patch of an object that the cluster has"]);
-    repository.reports(
-        "--base HEAD --ignore-missing-schemas .",
-        &["error: Deployment web: spec.template.spec.containers[1].image"],
-    );
+    repository.reports("--base HEAD .", &["error: Deployment web: spec.template.spec.containers[1].image"]);
 }
 
 #[test]
