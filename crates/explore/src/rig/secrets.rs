@@ -37,7 +37,15 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
         }
     }
     for (key, value) in entries(secret).filter(|(_, value)| value.len() < MAX_VALUE) {
-        credentials(key, &value).into_iter().for_each(|password| secrets.note_password(password));
+        for password in credentials(key, &value) {
+            secrets.note_password(password);
+            // A log can have its bytes in any of these notations, and with any separator.
+            let notations: [fn(u8) -> String; 3] =
+                [|byte| byte.to_string(), |byte| format!("{byte:02x}"), |byte| format!("{byte:#04x}")];
+            notations
+                .into_iter()
+                .for_each(|notation| secrets.note_password(&String::from_iter(password.bytes().map(notation))));
+        }
     }
     // A finding shows the copy of an encoded value as its text.
     let decoded = contents(secret).map(|(_, bytes)| printable(&bytes).into_owned());
@@ -205,6 +213,8 @@ mod tests {
             ("passphrase", "correct horse battery staple", "correct horse\n  battery staple", "***"),
             ("id", "Xk93mQ7zLp41Vw8Tn", "id Xk93mQ7zLp41...", "id ***..."),
             ("url", "pg://app:Xk93mQ7zLp41Vw@primary.example", "Xk93mQ7zLp4 primary.example", "*** primary.example"),
+            ("password", "hTq7Zp", "[104, 84, 113, 55, 90, 112] <Buffer 68 54 71 37 5a 70>", "[***] <Buffer ***>"),
+            ("password", "hTq7Zp", "{0x68, 0x54, 0x71, 0x37, 0x5a, 0x70}", "{***}"),
             ("host", "primary.example.com", "primary.example", "primary.example"),
         ] {
             let mut secrets = Redactor::default();

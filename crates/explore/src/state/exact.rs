@@ -2,7 +2,8 @@
 
 use super::encoding::{any_layer, printable};
 use super::loss::is_secret_value;
-use super::{Id, credentials, differing, flatten, keys};
+use super::passwords::evident_credentials;
+use super::{Id, differing, flatten, keys};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
@@ -74,7 +75,7 @@ impl Exact {
 
     /// Returns the words of a Secret's value that belong to credentials.
     pub(super) fn credential_words(&self, path: &str) -> BTreeSet<&[u8]> {
-        let credentials = self.text(path).map(|text| credentials(path, text)).unwrap_or_default();
+        let credentials = self.text(path).map(|text| evident_credentials(path, text)).unwrap_or_default();
         let is_credential = |word: &&[u8]| {
             credentials
                 .iter()

@@ -48,11 +48,31 @@ static SETTING: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r"^(?:(?i:true|false|yes|no|on|off|none|null)|\$[{(]?[A-Z_][A-Z0-9_]*[})]?|\{\{.*|/[a-z0-9/._-]+)$").ok()
 });
 
-/// Returns the parts of a Secret's value that are credentials: by its key, by their position, or because they look random.
+/// Returns the parts of a Secret's value that may be credentials: by its key, by their position, or because they look random.
 pub(crate) fn credentials<'a>(key: &str, value: &'a str) -> Vec<&'a str> {
+    [named_credentials(key, value), random_words(key, value)].concat()
+}
+
+/// Returns those [`credentials`] that no setting resembles. An option or a pattern can look random, but is shorter than a
+/// key or has other punctuation, and the tag of an image follows a colon.
+pub(super) fn evident_credentials<'a>(key: &str, value: &'a str) -> Vec<&'a str> {
+    let is_evident = |word: &&str| {
+        let is_encoded = word.len() >= 24 && word.bytes().all(|c| c.is_ascii_alphanumeric() || b"+/".contains(&c));
+        let is_bare = word.len() >= 16 && *word == value.trim().trim_end_matches('=');
+        is_bare || is_encoded && !value.contains(&format!(":{word}"))
+    };
+    named_credentials(key, value).into_iter().chain(random_words(key, value).into_iter().filter(is_evident)).collect()
+}
+
+fn named_credentials<'a>(key: &str, value: &'a str) -> Vec<&'a str> {
     let is_bare = key.split('.').any(names_credential) && !value.trim().contains('\n');
     let mut found = if is_bare { vec![value.trim()] } else { named_passwords(value).collect() };
     found.retain(|text| !SETTING.iter().any(|setting| setting.is_match(text)));
+    found
+}
+
+fn random_words<'a>(key: &str, value: &'a str) -> Vec<&'a str> {
+    let mut found = Vec::new();
     if let Some(digest) = DIGEST.as_ref().filter(|digest| !digest.is_match(key)) {
         for field in digest.split(value).flat_map(fields) {
             let words = field.split(|c: char| !c.is_ascii_alphanumeric() && !"+/-_".contains(c));
@@ -186,6 +206,19 @@ mod tests {
             ("config", "kind: PersistentVolumeClaim\nhost: my-cluster-0.my-cluster-headless\nc: AES128-GCM-SHA256", ""),
         ] {
             assert_eq!(credentials(key, value).join(" "), expected, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_setting_is_no_evident_credential() {
+        for (value, expected) in [
+            ("salt = 9f86d081884c7d659a2feaa0c55ad015\nport = 1", 1),
+            ("m@7x!k#2p$9z&4w*8q", 1),
+            ("-XX:+UseG1GC", 0),
+            ("log_line_prefix = '%m[%p]%q%u@%d'", 0),
+            ("image: db:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b", 0),
+        ] {
+            assert_eq!(evident_credentials("config", value).len(), expected, "{value}");
         }
     }
 
