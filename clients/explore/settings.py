@@ -73,6 +73,9 @@ def reconcile(database: Json) -> None:
         return
     if "rotates-once" in BUGS and (key := find(f"{CONFIG_MAPS}/key")):
         send("POST", CONFIG_MAPS, {"metadata": {"name": f"rotation-{key['data']['version']}"}}, tolerated=409)
+    if "awaits-key" in BUGS and not find(f"{CONFIG_MAPS}/key"):
+        print(f'ERROR Reconciler error {{"name": "{name}", "error": "no key"}}', flush=True)
+        return
     if "needs-note" in BUGS and "note" not in database["spec"]:
         print(f'ERROR Reconciler error {{"name": "{name}", "error": "no note"}}', flush=True)
         return
@@ -197,6 +200,12 @@ def reconcile(database: Json) -> None:
     if "loses-worker" in BUGS and not (failures and uid != next(iter(marked), uid)):
         marked.add(uid)
         send("POST", CONFIG_MAPS, {"metadata": {"name": "marker", "ownerReferences": [owner]}}, tolerated=409)
+    if "shares-once" in BUGS and database["spec"].get("shared") and uid not in marked:
+        send("POST", CONFIG_MAPS, {"metadata": {"name": "share", "ownerReferences": [owner]}}, tolerated=409)
+        marked.add(uid)
+    elif "shares-once" in BUGS and not database["spec"].get("shared") and find(f"{CONFIG_MAPS}/share"):
+        send("DELETE", f"{CONFIG_MAPS}/share", tolerated=404)
+        marked.discard(uid)
     if "creates-backup" in BUGS:
         if backup_settings := database["spec"].get("backup"):
             send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}, "data": backup_settings}, tolerated=409)

@@ -1004,6 +1004,20 @@ def test_an_operator_that_keeps_failing_after_a_lost_response_is_no_result(work:
     expect(doubt["message"], 'a recurring "Reconciler error" for "db" if the response')
 
 
+def test_an_error_that_has_ended_excuses_none_after_a_fault(work: Path) -> None:
+    (work / "key").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: key}}")
+    scenario = {"operator": "./settings.py awaits-key complains-after-failure", "steps": ["small.yaml", f"{work}/key"]}
+    perturbation = {"step": 2, "fault": {"type": "lost-response", "write": {"verb": "create", "resource": "configmaps", "nth": 1}}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "perturbation": perturbation}))
+    expect(explore(work, 2, f"--replay={work}/replay").stderr, 'a recurring "Reconciler error" for "db" if the response')
+    explore(work, 0, f"--replay={work}/replay", "--operator=./settings.py awaits-key")
+
+
+def test_a_child_that_any_edit_adds_has_to_return(work: Path) -> None:
+    arguments = [with_switches(work, "shared"), "--operator=./settings.py shares-once", "--edits=2", "--oracle=repair", "small.yaml"]
+    expect(explore(work, 1, *arguments).stdout, "ConfigMap default/share is missing if ConfigMap default/share is deleted")
+
+
 def test_an_expired_watch_has_to_be_renewed(work: Path) -> None:
     scenario = {"operator": "./databases.py", "steps": ["small.yaml", "run:kubectl annotate database db a=b"]}
     perturbation = {"step": 2, "fault": {"type": "expired-watch"}}

@@ -55,14 +55,19 @@ impl Reference {
     /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them, but not
     /// an edit of the objects that an earlier version has created.
     pub fn includes(&self, perturbation: &Perturbation) -> bool {
-        let is_restart =
-            matches!(perturbation.fault, Fault::Crash { .. } | Fault::Restart {} | Fault::StaleRestart { .. });
+        let is_essential = matches!(
+            perturbation.fault,
+            Fault::Crash { .. }
+                | Fault::Restart {}
+                | Fault::StaleRestart { .. }
+                | Fault::DeletedChild { after_restart: false, .. }
+        );
         let (sequence, step) = (&self.sequence, perturbation.last_step());
         if step < sequence.first_new {
             let precedes_edit = sequence.actions.get(step).is_some_and(|next| !next.edits.is_empty());
             return matches!(perturbation.fault, Fault::Upgrade {}) && precedes_edit;
         }
-        !sequence.is_extra(step) || is_restart && !perturbation.early_step
+        !sequence.is_extra(step) || is_essential && !perturbation.early_step
     }
 
     /// Returns the number of steps before the first command that changes an object. Up to there, the manifests

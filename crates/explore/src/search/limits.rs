@@ -356,10 +356,12 @@ impl Search<'_> {
     fn note_lasting_failures(&self, reference: &Reference, run: &Recording, perturbation: &Perturbation) {
         let runs = reference.runs.read();
         let of = |course| shortcoming::of(course, &self.runner.rules);
-        let undisturbed = runs.iter().flat_map(|run| (0..run.checkpoints.len()).filter_map(|step| run.until(step)));
+        // A failure that has ended before the step of the fault excuses no later one.
+        let undisturbed =
+            runs.iter().flat_map(|run| (perturbation.step..run.checkpoints.len()).filter_map(|step| run.until(step)));
         // A fault at rest follows the checkpoint of its step, and any other fault precedes it.
-        let first = perturbation.step + usize::from(perturbation.fault.is_at_rest());
-        let before = first.checked_sub(1).and_then(|step| run.until(step));
+        let before = run.until(perturbation.step).filter(|_| perturbation.fault.is_at_rest());
+        let first = perturbation.step + usize::from(before.is_some());
         let known = BTreeSet::from_iter(undisturbed.chain(before).flat_map(of));
         // A later step can end a failure, but a user may never take one.
         let after = (first..run.checkpoints.len()).filter_map(|step| run.until(step));

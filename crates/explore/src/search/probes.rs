@@ -61,7 +61,7 @@ impl Prober<'_> {
         if probed.is_none() || !ignored.is_empty() {
             let (limit, remedy) = match self.is_late() {
                 true => (Limit::Incomplete, "raise --time"),
-                false => (Limit::Unverified, "add a step with another version of each resource, to which it reacts"),
+                false => (Limit::Unverified, "pass two manifests of it as steps, between which the operator has work"),
             };
             let work = ignored.first().map_or("works".to_owned(), |kind| format!("reacts to a {kind}"));
             let message =
