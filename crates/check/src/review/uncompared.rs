@@ -427,6 +427,7 @@ fn of_files<'a>(
         let built = [Opaque::Upgrade, Opaque::Apis, Opaque::LookupOfData, Opaque::Variables, Opaque::Lookup];
         unknown.extend(deployer.opaque.iter().filter(|kind| !built.contains(kind)).map(reader));
     }
+    let first_controller = unknown.len();
     for &&Entry { manifest, deployer, .. } in controllers {
         unknown.push(Reader {
             name: manifest.qualified_name(),
@@ -444,6 +445,7 @@ fn of_files<'a>(
 
     // These can share any file with a build. That matters if the review would claim coverage, or that nothing changes.
     let sharing = unknown.iter().find(|reader| matches!(reader.kind, Opaque::OtherTool | Opaque::Generator));
+    let sharing = sharing.or(unknown.get(first_controller));
     let sharing = sharing.filter(|_| review.settings.require_coverage || !edits.has_objects());
 
     let mut found = Vec::new();

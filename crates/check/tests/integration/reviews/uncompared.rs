@@ -468,3 +468,13 @@ fn a_path_of_another_repository_reads_no_file_of_this_one() {
         assert_eq!(severities(&report, "no deployed build reads"), [expected], "{deployer}: {report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_controller_may_render_a_chart_with_other_values() {
+    let set = "{apiVersion: fluxcd.controlplane.io/v1, kind: ResourceSet, metadata: {name: tenants, namespace: shop},
+ spec: {resources: [{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {chart: {spec: {chart: chart}}}}]}}";
+    let optional = |name: &str| format!("{{{{ if .Values.{name} }}}}\n{CLAIM}\n{{{{ end }}}}");
+    let files = [CHART, ("release.yaml", RELEASE), ("set.yaml", set), ("chart/templates/a.yaml", &optional("a"))];
+    expect(&review(&files, &[("chart/templates/a.yaml", &optional("b"))]), "may read it too", true);
+}
