@@ -228,16 +228,16 @@ impl Facts<'_> {
 
     /// Returns why another version of the CRD may accept the object.
     fn doubt_about_crd(&self, error: &Diagnostic) -> Option<Doubt> {
-        let of_every_version = understood::rejections(&self.entry.manifest.value);
-        if self.settings.is_thorough() && of_every_version.iter().any(|it| it.field == error.field) {
-            return None;
-        }
         // The plain directories beside a cluster are applied to it by hand, so they have its versions of the CRDs.
         let may_differ_from_catalog = error.cause == Cause::CatalogRule
             && self.settings.validation != Some(FieldValidation::Strict)
             && !self.is_changed
             && self.revision.deployers.iter().any(|other| other.site.is_cluster);
-        may_differ_from_catalog.then_some(Doubt::CatalogVersion).or(self.has_borrowed_crd.then_some(Doubt::BorrowedCrd))
+        let borrowed = self.has_borrowed_crd.then_some(Doubt::BorrowedCrd);
+        let doubt = may_differ_from_catalog.then_some(Doubt::CatalogVersion).or(borrowed)?;
+        let is_in_every_version = self.settings.is_thorough()
+            && understood::rejections(&self.entry.manifest.value).iter().any(|it| it.field == error.field);
+        (!is_in_every_version).then_some(doubt)
     }
 
     /// Returns whether an unknown Helm value can reach the cause of an error. That of a rejected update is a changed field.

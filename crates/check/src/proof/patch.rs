@@ -21,7 +21,6 @@ impl Facts<'_> {
     /// rule that applies decides.
     pub(super) fn may_be_patch(&self, error: &Diagnostic) -> bool {
         let Entry { manifest, deployer, .. } = self.entry;
-        let omissions = Vec::from_iter(self.diagnostics.iter().filter_map(|error| Omission::of(error, manifest)));
         let Some(Omission { part, .. }) = Omission::of(error, manifest) else { return false };
         // The deployer removes what it has applied before.
         let was_applied = self.previous.is_some_and(|old| follow(&old.manifest.value, &part).is_some());
@@ -31,6 +30,7 @@ impl Facts<'_> {
         if deployer.may_patch(&manifest.value) {
             return true;
         }
+        let omissions = Vec::from_iter(self.diagnostics.iter().filter_map(|error| Omission::of(error, manifest)));
         let is_required = |omission: &Omission| omission.error.message.contains(": Required value");
         if !self.may_refute() || !omissions.iter().any(is_required) {
             return false;
