@@ -18,6 +18,7 @@ use object::Value;
 use object::internal::version::Version;
 use origin::Origin;
 use place::{Fragment, Place, Source};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -70,6 +71,8 @@ pub struct Manifest {
     pub(crate) assumed_apis: Vec<String>,
     /// Set for Helm's output that is piped or named in a review with `--previous`.
     pub(crate) helm_output: Option<HelmOutput>,
+    /// In a review, the files and directories that its controller may read to create unknown objects, as a snapshot names them.
+    pub(crate) inputs: BTreeSet<PathBuf>,
 }
 
 /// The action of `helm upgrade` on a rendered object once the chart no longer has it.
@@ -185,6 +188,7 @@ impl Manifest {
             is_untracked: false,
             assumed_apis: Vec::new(),
             helm_output: None,
+            inputs: BTreeSet::new(),
         }
     }
 

@@ -179,7 +179,8 @@ pub(super) fn assemble(
     }
     marks::add_namespaces(managed, &mut all.manifests);
     all.deduplicate();
-    all.secrets.extend(declared.secrets().cloned());
+    // A build can take values from a Secret that no build has in its output.
+    all.secrets.extend(declared.of_kind("Secret").map(|secret| secret.value.clone()));
     let written: Vec<&Manifest> = files.iter().flat_map(Written::manifests).collect();
     all.findings.extend(flux::check_references(
         &all.manifests,

@@ -24,6 +24,7 @@ mod paths;
 mod plan;
 mod process;
 mod pull;
+mod reach;
 mod references;
 mod roots;
 mod scopes;
@@ -319,6 +320,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
             input.manifests.iter().chain(&skipped).filter(|it| !it.deployers.iter().all(|it| it.is_unused()));
         read.extend(deployed.filter_map(build::plain_file));
         files = snapshot::take(&context, &read);
+        reach::record(&context, &mut Vec::from_iter(input.manifests.iter_mut().chain(&mut skipped)));
         if previous.is_none() {
             context.cluster_kinds = scopes::cluster_kinds(input.manifests.iter().chain(&skipped), &sources.schemas);
         }

@@ -52,9 +52,9 @@ impl References {
         }
     }
 
-    /// Returns all Secrets. A build can take values from one that no build has in its output.
-    pub fn secrets(&self) -> impl Iterator<Item = &Value> {
-        self.0.values().flatten().filter(|(copy, _)| copy.kind() == "Secret").map(|(copy, _)| &copy.value)
+    /// Returns all objects of a kind.
+    pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &Manifest> {
+        self.0.values().flatten().map(|(copy, _)| copy).filter(move |copy| copy.kind() == kind)
     }
 
     fn get(&self, kind: &str, name: &str) -> impl Iterator<Item = &(Manifest, PathBuf)> {

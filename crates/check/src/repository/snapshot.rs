@@ -59,6 +59,7 @@ pub(super) fn key(context: &Context<'_>, path: &Path) -> PathBuf {
     match &context.sources.work_tree {
         // A work tree and its temporary copy share the files outside them.
         Some(top) => path.strip_prefix(top).unwrap_or(path).to_owned(),
+        None if context.names.common_directory().starts_with(path) => PathBuf::new(),
         None => paths::relative(context.names.common_directory(), path),
     }
 }

@@ -7,7 +7,7 @@ use super::flux::{self, Artifact, Kustomization, Scan};
 use super::helm::{self, Owner, Release};
 use super::plan::{Plan, Planner, kustomization_file};
 use super::references::References;
-use super::{Build, Context, kustomize, marks, paths, understood, vela};
+use super::{Build, Context, kustomize, marks, paths, reach, understood, vela};
 use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::files::File;
@@ -245,6 +245,9 @@ impl<'a> Declared<'a> {
         if declared.sources.is_empty() && tool != Tool::ArgoSet && !is_explained {
             declared.build.opaque(Opaque::Source, Vec::new());
         }
+        if context.sources.reviews && flux::uses_artifact(manifest) && declared.sources.is_empty() {
+            declared.build.opaque(Opaque::Source, reach::inputs(context, references, manifest));
+        }
         if flux::is_flux(manifest) {
             declared.check_fields(manifest, "", &flux::sources_of(manifest, references));
         } else if tool != Tool::Helm {
@@ -413,9 +416,9 @@ impl<'a> Declared<'a> {
         let mut is_exact = flux.has_repository_files(references);
         match artifact {
             Some(artifact) if artifact.keeps_layout(&path, &ignore.root, &directory) => ignore.copied = artifact.rules,
-            Some(artifact) => {
+            Some(_) => {
                 self.build.findings.push(owner.finding(Severity::Note, "sourceRef", UNKNOWN_ARTIFACT));
-                self.build.opaque(Opaque::Field, artifact.rules.iter().map(|it| ignore.root.join(&it.base)).collect());
+                self.build.opaque(Opaque::Field, reach::inputs(context, references, &flux.manifest));
                 self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::UnknownField));
                 is_exact = false;
             }

@@ -139,7 +139,7 @@ pub(super) fn may_depend_on(object: &Value, field: &str, deploys: bool, is_force
 }
 
 /// Returns whether a controller creates objects from an object, which are unknown and may be data.
-pub(super) fn may_create_data(object: &Value) -> bool {
+pub(crate) fn may_create_data(object: &Value) -> bool {
     let replicates_data = |resource: &Value| {
         let mut items = list(resource, &["rawItems"]).iter().chain(list(resource, &["namespacedItems"]));
         !list(resource, &["generators"]).is_empty() || items.any(is_at_stake)

@@ -16,8 +16,8 @@ use crate::repository::fields::{list, spec_of};
 use crate::repository::understood;
 use crate::unknown::has_placeholder;
 use object::Value;
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 const DOCUMENTS: [&str; 10] = ["adoc", "drawio", "gif", "jpeg", "jpg", "md", "pdf", "png", "rst", "svg"];
@@ -86,7 +86,11 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
             shares_objects(site, &new.deployer.site)
                 && loss::is_deselected(object, &old.manifest.value, &new.manifest.value)
         };
-        if !edits.used_by(object, site).is_empty() || relabelled.iter().any(is_deselected) {
+        let is_input = |file: &Path| is_among(&entry.manifest.inputs, file);
+        if !edits.used_by(object, site).is_empty()
+            || edits.files.iter().any(|(file, _)| is_input(file))
+            || relabelled.iter().any(is_deselected)
+        {
             found.push(of_controller(entry, site));
         }
     }
@@ -427,7 +431,6 @@ fn of_files<'a>(
         let built = [Opaque::Upgrade, Opaque::Apis, Opaque::LookupOfData, Opaque::Variables, Opaque::Lookup];
         unknown.extend(deployer.opaque.iter().filter(|kind| !built.contains(kind)).map(reader));
     }
-    let first_controller = unknown.len();
     for &&Entry { manifest, deployer, .. } in controllers {
         unknown.push(Reader {
             name: manifest.qualified_name(),
@@ -445,7 +448,6 @@ fn of_files<'a>(
 
     // These can share any file with a build. That matters if the review would claim coverage, or that nothing changes.
     let sharing = unknown.iter().find(|reader| matches!(reader.kind, Opaque::OtherTool | Opaque::Generator));
-    let sharing = sharing.or(unknown.get(first_controller));
     let sharing = sharing.filter(|_| review.settings.require_coverage || !edits.has_objects());
 
     let mut found = Vec::new();
@@ -466,7 +468,10 @@ fn of_files<'a>(
         if let Some((subject, old)) = subject.zip(review.old.entries.first()) {
             found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
         }
-        if is_documentation(path) || deployers.iter().any(|(it, _)| reads(it, path)) {
+        if is_documentation(path)
+            || deployers.iter().any(|(it, _)| reads(it, path))
+            || controllers.iter().any(|entry| is_among(&entry.manifest.inputs, path))
+        {
             continue;
         }
         let is_in_chart = || path.ancestors().any(|directory| review.has_path(&directory.join("Chart.yaml")));
@@ -502,7 +507,11 @@ fn of_files<'a>(
 
 /// Returns whether a file is among the inputs of a deployer with unknown objects, or in a directory among them.
 pub(super) fn reads(deployer: &Deployer, file: &Path) -> bool {
-    deployer.inputs.contains(file) || !is_documentation(file) && file.ancestors().any(|it| deployer.inputs.contains(it))
+    is_among(&deployer.inputs, file)
+}
+
+fn is_among(inputs: &BTreeSet<PathBuf>, file: &Path) -> bool {
+    inputs.contains(file) || !is_documentation(file) && file.ancestors().any(|it| inputs.contains(it))
 }
 
 /// Returns whether an unknown part can read a file that its deployer does not name.

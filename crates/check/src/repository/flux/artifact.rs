@@ -27,7 +27,7 @@ pub(in crate::repository) struct CopyRule {
     /// The steps of the path or the pattern. Each matches one name, even `**`, and a directory is copied as a whole.
     steps: Vec<String>,
     /// The steps before the first wildcard.
-    pub base: PathBuf,
+    base: PathBuf,
     exclude: Vec<String>,
 }
 
@@ -98,6 +98,20 @@ impl<'r> Artifact<'r> {
     }
 }
 
+/// Returns the patterns of the paths that a generator copies into the artifacts whose names are wanted.
+pub(in crate::repository) fn copied_paths(
+    generator: &Value,
+    is_wanted: impl Fn(&str) -> bool,
+) -> impl Iterator<Item = &str> {
+    let artifacts = list(generator, &["spec", "artifacts"]).iter().filter(move |it| is_wanted(text(it, &["name"])));
+    artifacts.flat_map(|artifact| list(artifact, &["copy"])).map(|rule| without_alias(text(rule, &["from"])))
+}
+
+/// Returns a path without its first step, which is an alias such as `@artifact`.
+fn without_alias(path: &str) -> &str {
+    path.split_once('/').map_or("", |(_, path)| path)
+}
+
 /// The placeholders of a `pathPattern`, such as `{app}`, with their values.
 type Captures = Vec<(String, String)>;
 
@@ -151,8 +165,7 @@ fn may_fit(template: &str, text: &str) -> bool {
 impl CopyRule {
     fn new(rule: &Value, captures: &Captures) -> Self {
         let written = ["from", "to"].map(|key| render(text(rule, &[key]), captures));
-        // Both start with an alias, such as `@artifact/`.
-        let [source, target] = written.each_ref().map(|path| path.split_once('/').map_or("", |(_, it)| it));
+        let [source, target] = written.each_ref().map(|path| without_alias(path));
         let steps = Vec::from_iter(paths::within(source).iter().map(|step| step.to_string_lossy().into_owned()));
         let base = PathBuf::from_iter(steps.iter().take_while(|step| !paths::is_pattern(step)));
         let mut to = paths::within(target);

@@ -11,7 +11,7 @@ mod release;
 mod scan;
 
 pub(super) use apply::{Unset, finish, missing_sources, report_variables};
-pub(super) use artifact::Artifact;
+pub(super) use artifact::{Artifact, copied_paths};
 pub(super) use decoding::rewrite;
 pub(super) use dependencies::check_references;
 pub(super) use ignore::{Ignore, RuleFiles};
@@ -57,6 +57,14 @@ pub(super) fn is_flux(manifest: &Manifest) -> bool {
 /// Returns whether an object takes its files from the source that Flux's bootstrap creates.
 pub(super) fn uses_own_source(manifest: &Manifest) -> bool {
     text(&manifest.value, &["spec", "sourceRef", "name"]) == OWN_SOURCE
+}
+
+/// Returns whether an object takes its files from an artifact that another controller assembles.
+pub(super) fn uses_artifact(manifest: &Manifest) -> bool {
+    SOURCES
+        .iter()
+        .filter_map(|path| manifest.value.at(path))
+        .any(|source| text(source, &["kind"]) == "ExternalArtifact")
 }
 
 /// Returns whether an object is the Kustomization with which Flux's bootstrap applies the directory of a cluster.

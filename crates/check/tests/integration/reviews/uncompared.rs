@@ -469,12 +469,68 @@ fn a_path_of_another_repository_reads_no_file_of_this_one() {
     }
 }
 
+/// Returns a ResourceSet with the fields of a spec.
+fn resource_set(spec: &str) -> String {
+    format!("apiVersion: fluxcd.controlplane.io/v1\nkind: ResourceSet\nmetadata: {{name: tenants}}\nspec:\n  {spec}")
+}
+
 #[test]
 #[ignore = "needs helm"]
 fn a_controller_may_render_a_chart_with_other_values() {
-    let set = "{apiVersion: fluxcd.controlplane.io/v1, kind: ResourceSet, metadata: {name: tenants, namespace: shop},
- spec: {resources: [{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {chart: {spec: {chart: chart}}}}]}}";
+    let set = resource_set("resources: [{spec: {chart: {spec: {chart: chart, sourceRef: {kind: GitRepository}}}}}]");
+    let generated = "apiVersion: source.extensions.fluxcd.io/v1beta1
+kind: ArtifactGenerator
+metadata: {name: all, namespace: shop}
+spec: {artifacts: [{name: db, copy: [{from: '@m/chart/'}]}, {name: db-extras, copy: [{from: '@m/other/'}]}]}
+---
+apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: db, namespace: shop}
+spec: {interval: 1h, chartRef: {kind: ExternalArtifact, name: db}}";
     let optional = |name: &str| format!("{{{{ if .Values.{name} }}}}\n{CLAIM}\n{{{{ end }}}}");
-    let files = [CHART, ("release.yaml", RELEASE), ("set.yaml", set), ("chart/templates/a.yaml", &optional("a"))];
-    expect(&review(&files, &[("chart/templates/a.yaml", &optional("b"))]), "may read it too", true);
+    for (other, name) in [(&*set, "not compared: ResourceSet/"), (generated, "not compared: HelmRelease/shop/db")] {
+        let files = [CHART, ("release.yaml", RELEASE), ("set.yaml", other), (TEMPLATE, &optional("a"))];
+        let report = review(&files, &[(TEMPLATE, &optional("b")), ("chart/templates/b.yaml", CONFIG_MAP)]);
+        assert_eq!(severities(&report, name), ["warning"], "{report}");
+        expect(&review(&files, &[("other/b.yaml", CONFIG_MAP)]), name, false);
+    }
+}
+
+#[test]
+fn a_controller_may_read_the_paths_that_its_resource_names() {
+    let flux = |path: &str, kind: &str| format!("{{spec: {{path: '{path}', sourceRef: {{kind: {kind}, name: a}}}}}}");
+    let git = |path: &str| format!("resources: [{}]", flux(path, "GitRepository"));
+    let template =
+        |body: &str| format!("resourcesTemplate: |\n    <<- range inputs.all >>\n    {body}\n    <<- end >>");
+    let foreign = "{kind: GitRepository, metadata: {name: a}, spec: {url: 'https://git.example/us/other'}}";
+    for (spec, is_read) in [
+        (git("./apps"), true),
+        (git("./apps/<< inputs.tenant >>"), true),
+        (git("./app<< inputs.suffix >>"), true),
+        (git(""), true),
+        (git("./tenants/<< inputs.tenant >>"), true),
+        (git("./parents"), true),
+        (git("./other/<< inputs.tenant >>"), false),
+        (format!("resources: [{}, {foreign}]", flux("", "GitRepository")), false),
+        (format!("resources: [{}]", flux("./", "OCIRepository")), false),
+        (format!("resources: [{}]", flux("./apps", "OCIRepository")), true),
+        ("resources: [{spec: {source: {repoURL: 'https://git.example/us/fleet', path: apps}}}]".to_owned(), true),
+        ("resources: [{spec: {source: {repoURL: 'https://git.example/us/other', path: apps}}}]".to_owned(), false),
+        (template(&flux("apps", "GitRepository")), true),
+        (template(&flux("other", "GitRepository")), false),
+        (template("kind: GitRepository\n    ]"), true),
+    ] {
+        let files = [
+            (".git/config", "[remote \"origin\"]\nurl = https://git.example/us/fleet\n"),
+            ("shop.yaml", &*APPLICATION.replace("repoURL: git", "repoURL: 'https://git.example/us/fleet'")),
+            ("set.yaml", &resource_set(&spec)),
+            ("apps/a.yaml", CONFIG_MAP),
+            ("tenants/a/kustomization.yaml", "resources: [../../apps/a.yaml]"),
+            ("parents/a.yaml", &flux("apps", "GitRepository")),
+        ];
+        let report = review(&files, &[("apps/a.yaml", &format!("{CONFIG_MAP}data: {{a: b}}"))]);
+        let expected = Vec::from_iter(is_read.then_some("warning"));
+        assert_eq!(severities(&report, "not compared: ResourceSet/"), expected, "{spec}: {report}");
+        expect(&review(&files, &[("apps/README.md", "Text")]), "not compared", false);
+    }
 }
