@@ -60,14 +60,20 @@ impl Names {
         self.checked.iter().any(|named| path.starts_with(named))
     }
 
-    /// Returns a root, and the canonical form of the first of `paths` below it that is wanted. A GitOps source's root
-    /// is not always the repository's, so each directory above `file` is tried, from the top down. A directory without
-    /// files is not found, because Git cannot commit it.
-    pub fn find(&self, file: &str, paths: &[PathBuf], is_wanted: impl Fn(&Path) -> bool) -> Option<(PathBuf, PathBuf)> {
-        let file = Path::new(file).canonicalize().ok()?;
-        let top = self.top_of(&file)?;
+    /// Returns the directories that can be the root of a GitOps source, which is not always that of the repository:
+    /// each one above `file`, from the top down.
+    pub fn possible_roots(&self, file: &str) -> Vec<PathBuf> {
+        let file = canonical(file);
+        let Some(top) = self.top_of(&file) else { return Vec::new() };
         let roots: Vec<_> = file.ancestors().skip(1).filter(|root| root.starts_with(top)).collect();
-        let pairs = roots.into_iter().rev().flat_map(|root| paths.iter().map(move |path| (root, root.join(path))));
+        roots.into_iter().rev().map(Path::to_owned).collect()
+    }
+
+    /// Returns one of the [possible roots](Self::possible_roots), and the canonical form of the first of `paths` below
+    /// it that is wanted. A directory without files is not found, because Git cannot commit it.
+    pub fn find(&self, file: &str, paths: &[PathBuf], is_wanted: impl Fn(&Path) -> bool) -> Option<(PathBuf, PathBuf)> {
+        let roots = self.possible_roots(file);
+        let pairs = roots.iter().flat_map(|root| paths.iter().map(move |path| (root, root.join(path))));
         pairs
             .filter_map(|(root, path)| Some((root.to_owned(), path.canonicalize().ok()?)))
             .find(|(_, path)| is_wanted(path) && has_file(path))

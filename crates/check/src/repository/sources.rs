@@ -388,7 +388,7 @@ impl<'a> Declared<'a> {
             return self.build.gap(Gap::OtherRepository, owner.finding(Severity::Note, "path", message));
         }
         let source = flux.source(references, &context.names);
-        let artifact = Artifact::of(&flux.manifest, references);
+        let artifact = Artifact::of(&flux.manifest, references, &context.names);
         let path = paths::within(flux.path());
         let Some((directory, mut ignore)) = flux.directory(context, references) else {
             self.build.uses_repository = source.is_own || has_placeholder(flux.path());
@@ -396,24 +396,34 @@ impl<'a> Declared<'a> {
                 let known: PathBuf = flux.path().split('/').take_while(|step| !has_placeholder(step)).collect();
                 let directory = context.names.top(flux.manifest.file()).map(|top| top.join(known));
                 self.build.opaque(Opaque::Source, Vec::from_iter(directory));
-            } else if !flux.mirrors_repository(references) || path == Path::new("") {
+            } else if !flux.mirrors_repository(references, &context.names) || path == Path::new("") {
                 // An artifact can be packed from any directory, and every repository has a root.
                 self.build.opaque(Opaque::Source, Vec::new());
             }
-            if artifact.is_some_and(|artifact| artifact.may_create(&path)) {
+            if artifact.as_ref().is_some_and(|artifact| artifact.may_create(&path)) {
                 return self.build.gap(Gap::OtherTool, owner.finding(Severity::Note, "sourceRef", UNKNOWN_ARTIFACT));
             }
-            let severity = if flux.has_repository_files(references) { Severity::Error } else { Severity::Warning };
-            let path = flux.paths(references).pop().filter(|copied| *copied != path);
+            let severity =
+                if flux.has_repository_files(references, &context.names) { Severity::Error } else { Severity::Warning };
+            if let Some(pattern) = artifact.and_then(|artifact| artifact.unmatched) {
+                let name = text(&flux.manifest.value, &["spec", "sourceRef", "name"]);
+                let mut missing = source.missing(pattern, &owner, "sourceRef", severity);
+                missing
+                    .missing
+                    .iter_mut()
+                    .for_each(|it| it.message.insert_str(0, &format!(" for the artifact {name}")));
+                return self.build.source_paths.push(missing);
+            }
+            let path = flux.paths(references, &context.names).pop().filter(|copied| *copied != path);
             let path = path.map_or(flux.path().to_owned(), |path| path.display().to_string());
             return self.build.source_paths.push(source.missing(&path, &owner, "path", severity));
         };
         self.build.source_paths.push(source.found(flux.path()));
         self.build.uses_repository = true;
-        if flux.mirrors_repository(references) && context.names.is_guessed_root(&ignore.root) {
+        if flux.mirrors_repository(references, &context.names) && context.names.is_guessed_root(&ignore.root) {
             self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::GuessedSource));
         }
-        let mut is_exact = flux.has_repository_files(references);
+        let mut is_exact = flux.has_repository_files(references, &context.names);
         match artifact {
             Some(artifact) if artifact.keeps_layout(&path, &ignore.root, &directory) => ignore.copied = artifact.rules,
             Some(_) => {

@@ -1,10 +1,12 @@
 //! The copy rules of an ArtifactGenerator, which assemble an artifact from the files of other sources.
 
-use crate::input::Manifest;
+use crate::input::{Manifest, files};
 use crate::repository::fields::{given, is_true, list, spec_of, text};
+use crate::repository::paths::{self, Names};
 use crate::repository::references::{References, reference};
-use crate::repository::{paths, wildcard};
-use crate::unknown::contains_placeholder;
+use crate::repository::wildcard;
+use crate::repository::work_tree::has_file;
+use crate::unknown::{contains_placeholder, has_placeholder};
 use object::Value;
 use std::path::{Path, PathBuf};
 
@@ -18,6 +20,8 @@ pub(in crate::repository) struct Artifact<'r> {
     pub rules: Vec<CopyRule>,
     /// Whether the rules show where each file comes from.
     is_known: bool,
+    /// The `pathPattern` without its alias, if no directory that matches it yields the artifact.
+    pub unmatched: Option<&'r str>,
 }
 
 /// An entry of `copy`. It puts the selected files below `from` at the same paths below `to`.
@@ -41,33 +45,38 @@ impl<'r> Artifact<'r> {
     }
 
     /// Returns the source of a Kustomization, if a generator among the files assembles it.
-    pub fn of(user: &Manifest, references: &'r References) -> Option<Self> {
+    pub fn of(user: &Manifest, references: &'r References, names: &Names) -> Option<Self> {
         let source_ref = user.value.at(&["spec", "sourceRef"])?;
         let ["ExternalArtifact", namespace, name] = reference(source_ref, user.value.namespace()) else { return None };
         let mut generators = references.closest(["ArtifactGenerator", namespace, name], user);
         if generators.is_empty() {
             generators = references.closest(["ArtifactGenerator", "", TEMPLATED], user);
         }
-        let mut outputs = generators.iter().flat_map(|generator| Output::all(&generator.value, namespace, name));
-        let output = outputs.next_back()?;
-        let is_unique = outputs.all(|other| other == output);
-        let Output { spec, artifact, captures } = output;
-        let Some(captures) = captures else {
-            return Some(Artifact { origin: None, rules: Vec::new(), is_known: false });
-        };
-        let rules = list(artifact, &["copy"]);
+        let roots = names.possible_roots(user.file());
+        let outputs = generators.iter().flat_map(|generator| Output::all(&generator.value, [namespace, name], &roots));
+        let (matched, others): (Vec<_>, Vec<_>) = outputs.partition(|output| output.captures.is_some());
+        let Output { spec, artifact, captures } = matched.last().or(others.last())?;
+        let is_unique = matched.windows(2).all(|pair| pair[0] == pair[1]);
+        let (pattern, rules) = (text(spec, &["pathPattern"]), list(artifact, &["copy"]));
         let is_origin = |source: &&Value| {
             let prefix = format!("@{}/", text(source, &["alias"]));
             rules.iter().all(|rule| text(rule, &["from"]).starts_with(&prefix))
+                && (pattern.is_empty() || pattern.starts_with(&prefix))
         };
         let origin = list(spec, &["sources"]).iter().find(is_origin);
+        let Some(captures) = captures else {
+            let is_known =
+                origin.is_some() && !pattern.contains('$') && ![pattern, name].into_iter().any(has_placeholder);
+            return Some(Artifact { origin, rules: Vec::new(), is_known, unmatched: Some(without_alias(pattern)) });
+        };
         let is_known = origin.is_some()
             && is_unique
             // The generator then deletes a namespace with its last artifact.
             && !is_true(spec, &["namespaces", "prune"])
             && !rules.iter().any(contains_placeholder)
             && rules.iter().all(|rule| ["", "Overwrite", "Merge"].contains(&text(rule, &["strategy"])));
-        Some(Artifact { origin, rules: rules.iter().map(|rule| CopyRule::new(rule, &captures)).collect(), is_known })
+        let rules = rules.iter().map(|rule| CopyRule::new(rule, captures)).collect();
+        Some(Artifact { origin, rules, is_known, unmatched: None })
     }
 
     /// Translates a path in the artifact into the paths of the source that it may stand for.
@@ -120,46 +129,87 @@ type Captures = Vec<(String, String)>;
 struct Output<'r> {
     spec: &'r Value,
     artifact: &'r Value,
-    /// Absent if the name and the namespace do not show the value of each placeholder.
+    /// Absent if no directory that matches the `pathPattern` gives it that name.
     captures: Option<Captures>,
 }
 
 impl<'r> Output<'r> {
-    fn all(generator: &'r Value, namespace: &str, name: &str) -> Vec<Output<'r>> {
+    /// Returns the outputs with a namespace and a name. The first of `roots` that has any is that of the source.
+    fn all(generator: &'r Value, [namespace, name]: [&str; 2], roots: &[PathBuf]) -> Vec<Output<'r>> {
         let spec = spec_of(generator);
         let pattern = text(spec, &["pathPattern"]);
-        let output = |artifact: &'r Value| {
+        let mut outputs = Vec::new();
+        for artifact in list(spec, &["artifacts"]) {
             let own_name = text(artifact, &["name"]);
             if pattern.is_empty() {
-                return (own_name == name).then_some(Output { spec, artifact, captures: Some(Vec::new()) });
+                outputs.extend((own_name == name).then_some(Output { spec, artifact, captures: Some(Vec::new()) }));
+                continue;
             }
             let own_namespace = given(artifact, &["namespace"]).unwrap_or(generator.namespace());
-            let pairs = [(own_name, name), (own_namespace, namespace)];
-            let captures = Captures::from_iter(pairs.iter().filter_map(|(template, value)| capture(template, value)));
-            let is_complete = !render(pattern, &captures).contains('{');
-            let fits = pairs.iter().all(|(template, value)| may_fit(&render(template, &captures), value));
-            fits.then_some(Output { spec, artifact, captures: is_complete.then_some(captures) })
-        };
-        list(spec, &["artifacts"]).iter().filter_map(output).collect()
+            let is_wanted = |captures: &Captures| {
+                // Unlike the paths of the rules, the names get the values in lower case.
+                let lowered = captures.iter().map(|(placeholder, value)| (placeholder.clone(), value.to_lowercase()));
+                let lowered = Captures::from_iter(lowered);
+                let is_any_namespace = namespace.is_empty() || own_namespace.is_empty();
+                fits(&render(own_name, &lowered), name)
+                    && (is_any_namespace || fits(&render(own_namespace, &lowered), namespace))
+            };
+            if !is_wanted(&Captures::new()) {
+                continue;
+            }
+            let mut listings = roots.iter().map(|root| matching_directories(root, without_alias(pattern), &is_wanted));
+            match listings.find(|found| !found.is_empty()) {
+                Some(found) => {
+                    outputs.extend(found.into_iter().map(|it| Output { spec, artifact, captures: Some(it) }))
+                }
+                None => outputs.push(Output { spec, artifact, captures: None }),
+            }
+        }
+        outputs
     }
 }
 
-/// Returns the only placeholder of a template, with the value that turns the template into a text.
-fn capture(template: &str, text: &str) -> Option<(String, String)> {
-    let (prefix, rest) = template.split_once('{')?;
-    let (name, suffix) = rest.split_once('}')?;
-    let value = text.strip_prefix(prefix)?.strip_suffix(suffix).filter(|value| !value.is_empty())?;
-    Some((format!("{{{name}}}"), value.to_owned()))
+/// Returns the captures of each directory that matches a `pathPattern`. `is_wanted` also receives those of its parents.
+fn matching_directories(root: &Path, pattern: &str, is_wanted: &dyn Fn(&Captures) -> bool) -> Vec<Captures> {
+    let mut found = vec![(root.to_owned(), Captures::new())];
+    for step in pattern.split('/') {
+        let mut below = Vec::new();
+        for (parent, above) in &found {
+            for child in paths::children(parent) {
+                let Some(mut captures) = capture(step, files::name(&child)) else { continue };
+                captures.extend_from_slice(above);
+                if is_wanted(&captures) && child.is_dir() && !child.is_symlink() {
+                    below.push((child, captures));
+                }
+            }
+        }
+        found = below;
+    }
+    found.into_iter().filter(|(directory, _)| has_file(directory)).map(|(_, captures)| captures).collect()
+}
+
+/// Returns the values that turn a template into a text. An earlier placeholder takes as much as it can.
+fn capture(mut template: &str, mut text: &str) -> Option<Captures> {
+    let mut captures = Captures::new();
+    while let Some((literal, rest)) = template.split_once('{') {
+        let (name, rest) = rest.split_once('}')?;
+        text = text.strip_prefix(literal)?;
+        let mut splits = (1..=text.len()).rev().filter_map(|length| text.split_at_checked(length));
+        let (value, after) = splits.find(|(_, after)| fits(rest, after))?;
+        captures.push((format!("{{{name}}}"), value.to_owned()));
+        (template, text) = (rest, after);
+    }
+    (template == text).then_some(captures)
 }
 
 fn render(template: &str, captures: &Captures) -> String {
     captures.iter().fold(template.to_owned(), |text, (placeholder, value)| text.replace(placeholder, value))
 }
 
-/// Returns whether some values of its placeholders turn a template into a text. Either may be unknown.
-fn may_fit(template: &str, text: &str) -> bool {
+/// Returns whether some values of its placeholders turn a template into a text.
+fn fits(template: &str, text: &str) -> bool {
     let literals = template.split('{').map(|part| part.split_once('}').map_or(part, |(_, literal)| literal));
-    template.is_empty() || text.is_empty() || wildcard::matches(&Vec::from_iter(literals).join("*"), text)
+    wildcard::matches(&Vec::from_iter(literals).join("?*"), text)
 }
 
 impl CopyRule {

@@ -138,32 +138,34 @@ impl Kustomization {
     }
 
     /// Returns the spec of its source, or null.
-    fn source_spec<'r>(&self, references: &'r References) -> &'r Value {
+    fn source_spec<'r>(&self, references: &'r References, names: &Names) -> &'r Value {
         let source = references
-            .closest(reference(self.origin(references), self.manifest.value.namespace()), &self.manifest)
+            .closest(reference(self.origin(references, names), self.manifest.value.namespace()), &self.manifest)
             .pop();
         source.and_then(|source| source.value.get("spec")).unwrap_or(&Value::Null)
     }
 
     pub fn source(&self, references: &References, names: &Names) -> GitSource {
-        git_source(self.origin(references), &self.manifest, references, names)
+        git_source(self.origin(references, names), &self.manifest, references, names)
     }
 
     /// Returns the reference to its source, or to the only source of its generated artifact.
-    fn origin<'r>(&'r self, references: &'r References) -> &'r Value {
-        Artifact::of(&self.manifest, references).and_then(|artifact| artifact.origin).unwrap_or(self.source_ref())
+    fn origin<'r>(&'r self, references: &'r References, names: &Names) -> &'r Value {
+        Artifact::of(&self.manifest, references, names)
+            .and_then(|artifact| artifact.origin)
+            .unwrap_or(self.source_ref())
     }
 
     /// Returns whether all files of its source come from one Git repository.
-    pub fn has_repository_files(&self, references: &References) -> bool {
-        text(self.origin(references), &["kind"]) == "GitRepository"
-            && self.source_spec(references).get("include").is_none()
+    pub fn has_repository_files(&self, references: &References, names: &Names) -> bool {
+        text(self.origin(references, names), &["kind"]) == "GitRepository"
+            && self.source_spec(references, names).get("include").is_none()
     }
 
     /// Returns the paths in the repository that `spec.path` can stand for.
-    pub fn paths(&self, references: &References) -> Vec<PathBuf> {
+    pub fn paths(&self, references: &References, names: &Names) -> Vec<PathBuf> {
         let path = paths::within(self.path());
-        match Artifact::of(&self.manifest, references) {
+        match Artifact::of(&self.manifest, references, names) {
             Some(artifact) => artifact.sources(&path),
             None if text(self.source_ref(), &["kind"]) == "ExternalArtifact" => Vec::new(),
             None => vec![path],
@@ -171,17 +173,19 @@ impl Kustomization {
     }
 
     /// Returns whether its source has exactly the files of a Git repository, unlike an artifact that was assembled.
-    pub fn mirrors_repository(&self, references: &References) -> bool {
-        text(self.source_ref(), &["kind"]) == "GitRepository" && self.source_spec(references).get("include").is_none()
+    pub fn mirrors_repository(&self, references: &References, names: &Names) -> bool {
+        text(self.source_ref(), &["kind"]) == "GitRepository"
+            && self.source_spec(references, names).get("include").is_none()
     }
 
     /// Returns whether its source is known to be another Git repository than the cluster's.
     pub fn is_foreign(&self, context: &Context<'_>, references: &References) -> bool {
+        let names = &context.names;
         let name = |url: &str| normalize(url).rsplit('/').next().map(str::to_owned);
         let own = references.closest(["GitRepository", "", OWN_SOURCE], &self.manifest).pop();
         let own = own.and_then(|own| own.value.str_at(&["spec", "url"])).or(context.own_url.as_deref());
-        let urls = own.zip(self.source_spec(references).str_at(&["url"]));
-        self.mirrors_repository(references) && urls.is_some_and(|(own, other)| name(own) != name(other))
+        let urls = own.zip(self.source_spec(references, names).str_at(&["url"]));
+        self.mirrors_repository(references, names) && urls.is_some_and(|(own, other)| name(own) != name(other))
     }
 
     /// Returns the canonical directory of `spec.path`, and the rules of its source.
@@ -190,13 +194,18 @@ impl Kustomization {
         Context { names, rule_files, .. }: &Context<'_>,
         references: &References,
     ) -> Option<(PathBuf, Ignore)> {
-        let mut candidates = self.paths(references);
+        let mut candidates = self.paths(references, names);
         // Every repository has a root.
         candidates.retain(|path| !path.as_os_str().is_empty() || self.source(references, names).is_own);
         let (root, directory) = names.find(self.manifest.file(), &candidates, Path::is_dir)?;
         Some((
             directory,
-            Ignore::new(root, text(self.origin(references), &["kind"]), self.source_spec(references), rule_files),
+            Ignore::new(
+                root,
+                text(self.origin(references, names), &["kind"]),
+                self.source_spec(references, names),
+                rule_files,
+            ),
         ))
     }
 

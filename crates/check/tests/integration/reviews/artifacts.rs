@@ -74,21 +74,24 @@ fn a_generator_that_prunes_namespaces_may_delete_more_than_its_artifact() {
 
 #[test]
 #[ignore = "needs kubectl"]
-fn the_name_of_an_artifact_shows_the_directory_of_a_path_pattern() {
-    let flux = deployers("apps/shop/apps", "{from: '@m/apps/{team}/{app}/**', to: '@artifact/apps/{team}/{app}/'}");
-    let flux = flux.replace("all, namespace: shop", "all, namespace: flux-system");
-    for (names, expected) in [
-        ("name: '{app}', namespace: '{team}'", "data loss"),
-        ("name: '{app}', namespace: shop", "the files that the ArtifactGenerator assembles are unknown"),
-        ("name: '{team}{app}', namespace: shop", "the files that the ArtifactGenerator assembles are unknown"),
-        ("name: '{app}-prod', namespace: '{team}'", "is not in this repository"),
-        ("name: '{app}'", "is not in this repository"),
+fn a_path_pattern_yields_an_artifact_for_each_matching_directory() {
+    for (pattern, directory, names, expected) in [
+        ("{team}/{app}", "shop/apps", "name: '{app}', namespace: '{team}'", "data loss"),
+        ("{team}/{app}", "Shop/APPS", "name: '{app}', namespace: '{team}'", "data loss"),
+        ("{team}/{app}", "other/apps", "name: '{app}', namespace: shop", "data loss"),
+        ("{team}/{app}", "a/pps", "name: '{team}{app}', namespace: shop", "data loss"),
+        ("{team}-{app}", "a-b-apps", "name: '{app}', namespace: shop", "data loss"),
+        ("{team}/{app}", "shop/web", "name: '{app}', namespace: '{team}'", "for the artifact apps"),
+        ("{team}/{app}", "shop/apps", "name: '{app}-prod', namespace: '{team}'", "is not in this repository"),
+        ("{team}/{app}", "shop/apps", "name: '{app}'", "is not in this repository"),
     ] {
-        let artifacts = format!("pathPattern: '@m/apps/{{team}}/{{app}}'\n  artifacts: [{{{names}");
-        let flux = flux.replace("artifacts: [{name: apps", &artifacts);
-        let file = "apps/shop/apps/a.yaml";
+        let artifacts = format!("pathPattern: '@m/apps/{pattern}'\n  artifacts: [{{{names}");
+        let flux = deployers("", &format!("{{from: '@m/apps/{pattern}/**', to: '@artifact/'}}"))
+            .replace("all, namespace: shop", "all, namespace: flux-system")
+            .replace("artifacts: [{name: apps", &artifacts);
+        let file = &*format!("apps/{directory}/a.yaml");
         let report = review(&[("flux.yaml", &flux), (file, CLAIM)], &[(file, CONFIG_MAP)]);
         expect(&report, expected, true);
-        assert!(severities(&report, "").contains(&"warning".to_owned()), "{report}");
+        expect(&report, "Kustomization/shop/apps deletes it", expected == "data loss");
     }
 }
