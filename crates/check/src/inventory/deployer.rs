@@ -199,6 +199,11 @@ impl Deployer {
         })
     }
 
+    /// Returns whether its ApplicationSet generates it only for the clusters that have certain labels.
+    pub fn needs_matching_cluster(&self) -> bool {
+        !self.cluster_selectors.is_empty() && !self.cluster_selectors.iter().any(Labels::is_empty)
+    }
+
     pub fn has_settings_of(&self, other: &Deployer) -> bool {
         self.settings.iter().map(|own| &own.value).eq(other.settings.iter().map(|other| &other.value))
     }

@@ -6,7 +6,6 @@
 use super::{Entry, Identity, Site, identity};
 use crate::input::{is_crd, type_of};
 use crate::platform;
-use crate::proof::Doubt;
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -130,7 +129,7 @@ impl<'a> Planner<'a> {
         let (deployer, object) = (self.entries[position].deployer, self.value(position));
         if cluster.is_none_or(|cluster| deployer.site == *cluster) {
             Some(Rank::Own)
-        } else if deployer.doubt <= Some(Doubt::ClusterSelector) && cluster.is_some_and(|it| deployer.site.covers(it)) {
+        } else if deployer.doubt.is_none() && cluster.is_some_and(|it| deployer.site.covers(it)) {
             Some(Rank::Inherited)
         } else if !deployer.site.is_cluster && deployer.doubt.is_none() {
             Some(Rank::Named)

@@ -321,8 +321,6 @@ impl Facts<'_> {
             (deployer.ignores(&manifest.value), Doubt::Unreached),
         ];
         let own = doubts.into_iter().find(|(applies, _)| *applies).map(|(_, doubt)| doubt);
-        // Every cluster that a selector can match rejects the object, because no stand-in for its parameters helps.
-        let inherited = deployer.doubt.filter(|doubt| *doubt != Doubt::ClusterSelector);
-        own.or_else(|| self.doubt_about_crd(error)).or(inherited)
+        own.or_else(|| self.doubt_about_crd(error)).or(deployer.doubt)
     }
 }

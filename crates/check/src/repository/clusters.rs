@@ -153,9 +153,12 @@ pub(super) fn assemble(
             flux::report_variables(&flux, unset, &declared, &installation, &mut missing_sources, &mut node.build);
         }
         node.build.findings.extend(marks::report_long_name(context, &deployer, &tracking_methods));
+        // A review fails only on what a change breaks, which needs no matching cluster.
+        let may_be_unused = !context.sources.reviews && deployer.lineage().any(Deployer::needs_matching_cluster);
+        let doubt_of_build = may_be_unused.then_some(Doubt::ClusterSelector);
         for finding in node.build.findings.drain(..) {
             let is_of_declaration = deployer.place.as_ref().is_some_and(|place| place.source().name == finding.file);
-            let doubt = if is_of_declaration { doubt_of_declaration } else { deployer.doubt };
+            let doubt = if is_of_declaration { doubt_of_declaration } else { deployer.doubt }.max(doubt_of_build);
             let fails_with_any_values = deployer.tool == Tool::User && helm::reports_syntax_error(&finding);
             findings.push((finding, doubt.filter(|doubt| *doubt != Doubt::GuessedValues || !fails_with_any_values)));
         }

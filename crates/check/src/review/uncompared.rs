@@ -12,7 +12,7 @@ use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Operation, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
-use crate::repository::fields::{list, spec_of};
+use crate::repository::fields::{list, spec_of, text};
 use crate::repository::understood;
 use crate::unknown::has_placeholder;
 use object::Value;
@@ -173,6 +173,10 @@ fn of_previous<'a>(
     let [before, after] = [old, new].map(|set| list(&set.object, &["spec", "generators"]));
     if old.opaque.contains(&Opaque::Clusters) && !before.iter().all(|generator| after.contains(generator)) {
         return Some(affecting(Opaque::Clusters.description(), may_delete));
+    }
+    let namespaces = [old, new].map(|application| text(&application.object, &["spec", "destination", "namespace"]));
+    if namespaces[0] != namespaces[1] && namespaces.iter().all(|namespace| namespace.contains("{{")) {
+        return Some(affecting("a namespace that depends on the cluster", may_delete));
     }
     let is_in_chart = |file: &Path| new.has_read(file) && !is_documentation(file);
     if old.keeps_chart_for(new) && edits.files.iter().any(|(file, _)| is_in_chart(file)) {

@@ -195,10 +195,6 @@ impl Generators<'_> {
         if is_true(options, &["flatList"]) {
             return Err(Unavailable::External("clusters".to_owned()));
         }
-        // A template must not proceed without the cluster's labels and annotations.
-        if let Syntax::Go(missing_key) = &mut self.syntax {
-            *missing_key = MissingKey::Error;
-        }
         let mut parameters = cluster_parameters(&mut Unknowns::default());
         parameters.set_at(&[CLUSTER_SELECTOR], options.get("selector").cloned().unwrap_or_default());
         Ok(parameters)

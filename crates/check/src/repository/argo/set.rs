@@ -13,10 +13,28 @@ use crate::repository::{Build, Context};
 use crate::unknown::{Unknowns, contains_placeholder, has_placeholder, replace_placeholders};
 use object::selector::Labels;
 use object::{Map, Value, json, map, yaml};
+use std::cell::Cell;
 use std::collections::{BTreeSet, HashMap};
 use template::{Data, Functions, MissingKey, Settings, Template};
 
 const FINALIZERS: [&str; 2] = ["metadata", "finalizers"];
+/// The parameter with the labels and the annotations of a cluster.
+const METADATA: &str = "metadata";
+
+/// The fields of an Application whose readers take a remaining `{{action}}` for an unknown value. The others decide
+/// which files are read, or how their objects are sent.
+const OPEN_FIELDS: [&[&str]; 10] = [
+    &["metadata"],
+    &["spec", "destination"],
+    &["spec", "info"],
+    &["spec", "project"],
+    &["spec", "source", "helm"],
+    &["spec", "source", "kustomize"],
+    &["spec", "source", "path"],
+    &["spec", "sources", "helm"],
+    &["spec", "sources", "kustomize"],
+    &["spec", "sources", "path"],
+];
 
 /// The template language of an ApplicationSet.
 #[derive(Clone, Copy)]
@@ -87,43 +105,26 @@ pub(in crate::repository) fn generate(
             Some(kind) => generators.evaluate(generator, kind, 0),
             None => Err(Unavailable::Unsupported("an entry without a known generator")),
         };
-        let Generators {
-            syntax,
-            assumes_cluster: is_open,
-            is_approximate,
-            is_assumed,
-            is_filtered,
-            revisions: read,
-            ..
-        } = generators;
+        let Generators { assumes_cluster: is_open, is_approximate, is_assumed, is_filtered, revisions: read, .. } =
+            generators;
         revisions.extend(read.iter().map(|revision| (format!("{position} {revision}"), String::new())));
-        let common_doubt = (is_approximate || is_assumed || is_filtered).then_some(Doubt::UnknownParameters);
-        let decisive = [template.get("spec"), spec.get("templatePatch"), Some(generator)];
+        let doubt = (is_approximate || is_assumed || is_filtered).then_some(Doubt::UnknownParameters);
         let instantiate = |parameters: &Value| {
-            if let Some(error) = [&template]
-                .into_iter()
-                .chain(spec.get("templatePatch"))
-                .find_map(|it| syntax.certain_failure(it, parameters))
-            {
-                return Err(Unavailable::Broken(error));
-            }
-            // A placeholder would select one branch, and a review would miss the objects of the others.
-            if context.sources.reviews && decisive.iter().flatten().any(|part| is_undecided(part, parameters)) {
+            let reviews = context.sources.reviews;
+            let instance = Instance { syntax, parameters, is_open, reviews, is_undecided: Cell::new(false) };
+            let value = instance.application(spec, &template)?;
+            if reviews && is_undecided(generator, parameters) {
                 return Err(Unavailable::Undecided);
             }
             let selector = parameters.get(CLUSTER_SELECTOR).and_then(|selector| Labels::from_object(selector).ok());
-            let cluster_selector = selector.unwrap_or_default();
-            // A review fails only on what a change breaks, which needs no matching cluster.
-            let may_be_unused = !cluster_selector.is_empty() && !context.sources.reviews;
-            let doubt = may_be_unused.then_some(Doubt::ClusterSelector).max(common_doubt);
             Ok(Application {
-                value: instantiate(spec, &template, parameters, syntax)?,
+                value,
                 is_open,
                 is_exact: !is_open && doubt.is_none(),
                 doubt,
                 is_approximate,
                 unknown_patch: patch.filter(|_| is_approximate).map(str::to_owned),
-                cluster_selectors: vec![cluster_selector],
+                cluster_selectors: vec![selector.unwrap_or_default()],
             })
         };
         match parameters.and_then(|all| all.iter().map(instantiate).collect::<Result<Vec<_>, Unavailable>>()) {
@@ -136,7 +137,7 @@ pub(in crate::repository) fn generate(
             Err(cause) => {
                 build.opaque(Opaque::Generator, Vec::new());
                 let is_certain = !is_open || matches!(cause, Unavailable::Broken(_));
-                if is_certain && common_doubt.is_none() && is_mistake(&cause) {
+                if is_certain && doubt.is_none() && is_mistake(&cause) {
                     owner.fail("template", &format!("failed to generate Applications: {cause}"), build);
                     continue;
                 }
@@ -208,7 +209,7 @@ fn is_mistake(cause: &Unavailable) -> bool {
 
 fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
     let mut seen = std::collections::HashSet::new();
-    for application in applications.iter().filter(|it| matches!(it.doubt, None | Some(Doubt::ClusterSelector))) {
+    for application in applications.iter().filter(|it| it.doubt.is_none()) {
         let name = application.value.name();
         let is_valid = match application.is_open {
             true => may_become_valid(name),
@@ -223,11 +224,11 @@ fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
     }
 }
 
-/// Returns whether the name of an Application for an unknown cluster can be valid. A label that is not known is left as
-/// `{{metadata.labels.KEY}}`, or becomes `<no value>` or an empty string.
+/// Returns whether the name of an Application for an unknown cluster can be valid. An action that reads its labels or
+/// annotations is left as it is written.
 fn may_become_valid(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-.".contains(c);
-    name.contains("metadata.") || name.contains('<') || replace_placeholders(name, "").chars().all(is_allowed)
+    name.contains("{{") && name.contains(METADATA) || replace_placeholders(name, "").chars().all(is_allowed)
 }
 
 /// Spells out Argo CD's `normalize` in a pipeline with the functions of Sprig.
@@ -240,23 +241,87 @@ fn expand_normalize(text: &str) -> String {
     text.replace("|normalize", "| normalize").replace("| normalize", &pipeline)
 }
 
-fn instantiate(spec: &Value, template: &Value, parameters: &Value, syntax: Syntax) -> Result<Value, Unavailable> {
-    let mut application = template.clone();
-    // Without parameters, Argo CD uses the template as it is.
-    if entries(parameters, &[]).next().is_some() {
-        application = syntax.render_tree(template, parameters)?;
-        add_finalizer(spec, &mut application);
+/// Renders the templates of a set with the parameters of one Application.
+struct Instance<'a> {
+    syntax: Syntax,
+    parameters: &'a Value,
+    /// Whether some parameters are those of an unknown cluster.
+    is_open: bool,
+    reviews: bool,
+    /// Whether an unknown value has reached a field that cannot be left open. The other strings are still rendered,
+    /// because they can fail for every cluster.
+    is_undecided: Cell<bool>,
+}
+
+impl Instance<'_> {
+    fn application(&self, spec: &Value, template: &Value) -> Result<Value, Unavailable> {
+        let mut application = template.clone();
+        // Without parameters, Argo CD uses the template as it is.
+        if entries(self.parameters, &[]).next().is_some() {
+            application = map_strings(template, &[], &|path, text| self.render(path, text))?;
+            add_finalizer(spec, &mut application);
+        }
+        let patch = given(spec, &["templatePatch"]).map(|patch| self.render(&[], patch)).transpose()?;
+        if self.is_undecided.get() {
+            return Err(Unavailable::Undecided);
+        }
+        if let Some(patch) = patch {
+            application = apply_patch(application, &patch)?;
+        }
+        // A cluster is the same destination by its address as by its name.
+        let cluster = cluster_parameters(&mut Unknowns::default());
+        let server = ["spec", "destination", "server"];
+        if application.at(&server) == cluster.get("server") {
+            application.set_at(&server, text(&cluster, &["name"]).into());
+        }
+        Ok(application)
     }
-    if let Some(patch) = given(spec, &["templatePatch"]) {
-        application = apply_patch(application, &syntax.render(patch, parameters)?)?;
+
+    /// Renders the string at a path. If its result depends on the cluster, the actions that need the cluster remain.
+    fn render(&self, path: &[&str], text: &str) -> Result<String, Unavailable> {
+        let computes = |text: &str| is_undecided(&text.into(), self.parameters);
+        let is_of_metadata = path.first() == Some(&"metadata");
+        let reads_metadata = self.is_open && text.contains(METADATA);
+        let needs_cluster = || reads_metadata || computes(text);
+        match self.syntax.render(text, self.parameters) {
+            // A placeholder would select one branch, and a review would miss the objects of the others.
+            Ok(_) if self.reviews && !is_of_metadata && computes(text) => {}
+            Ok(rendered) => return Ok(rendered),
+            Err(error) if parse(text).is_err() || !needs_cluster() => return Err(Unavailable::Broken(error)),
+            Err(_) => {}
+        }
+        let is_open_field = self.is_open && OPEN_FIELDS.iter().any(|field| path.starts_with(field));
+        if !is_open_field || is_of_metadata && !reads_metadata {
+            self.is_undecided.set(true);
+        }
+        let render_action = |action: &str| {
+            let written = format!("{{{{{action}}}}}");
+            let rendered = self.syntax.render(&written, self.parameters).ok().filter(|_| !computes(&written));
+            Some(rendered.unwrap_or(written))
+        };
+        Ok(template::fast::render(text, &render_action))
     }
-    // A cluster is the same destination by its address as by its name.
-    let cluster = cluster_parameters(&mut Unknowns::default());
-    let server = ["spec", "destination", "server"];
-    if application.at(&server) == cluster.get("server") {
-        application.set_at(&server, text(&cluster, &["name"]).into());
-    }
-    Ok(application)
+}
+
+/// Replaces each key and string. `render` also receives the keys that lead to it.
+fn map_strings<E>(
+    value: &Value,
+    path: &[&str],
+    render: &impl Fn(&[&str], &str) -> Result<String, E>,
+) -> Result<Value, E> {
+    let field = |(key, value)| Ok((render(path, key)?, map_strings(value, &[path, &[key]].concat(), render)?));
+    Ok(match value {
+        Value::String(text) => render(path, text)?.into(),
+        Value::Array(items) => {
+            Value::Array(items.iter().map(|it| map_strings(it, path, render)).collect::<Result<_, _>>()?)
+        }
+        Value::Object(fields) => Value::Object(fields.iter().map(field).collect::<Result<_, E>>()?),
+        other => other.clone(),
+    })
+}
+
+fn parse(text: &str) -> Result<Template, template::Error> {
+    Template::parse("", &expand_normalize(text), Functions::Sprig)
 }
 
 /// Adds the finalizer that deletes an Application's objects with it, unless the template has finalizers of its own.
@@ -325,25 +390,7 @@ fn override_template(template: &mut Value, own: &Value) {
 impl Syntax {
     /// Renders each key and string.
     pub fn render_tree(self, value: &Value, parameters: &Value) -> Result<Value, template::Error> {
-        let field = |(key, value)| Ok((self.render(key, parameters)?, self.render_tree(value, parameters)?));
-        Ok(match value {
-            Value::String(text) => self.render(text, parameters)?.into(),
-            Value::Array(items) => {
-                Value::Array(items.iter().map(|it| self.render_tree(it, parameters)).collect::<Result<_, _>>()?)
-            }
-            Value::Object(fields) => Value::Object(fields.iter().map(field).collect::<Result<_, template::Error>>()?),
-            other => other.clone(),
-        })
-    }
-
-    /// Returns the error of a string that cannot be parsed, or that fails although it needs no unknown parameter.
-    fn certain_failure(self, value: &Value, parameters: &Value) -> Option<template::Error> {
-        nodes(value, |_, _| false).find_map(|(_, node)| {
-            let text = node.as_str()?;
-            let error = self.render(text, parameters).err()?;
-            let needs_cluster = text.contains("metadata") || is_undecided(node, parameters);
-            (!needs_cluster || Template::parse("", &expand_normalize(text), Functions::Sprig).is_err()).then_some(error)
-        })
+        map_strings(value, &[], &|_, text| self.render(text, parameters))
     }
 
     fn render(self, text: &str, parameters: &Value) -> Result<String, template::Error> {
@@ -351,8 +398,10 @@ impl Syntax {
             |name: &str| Some(parameters.str_at(&[name]).map_or_else(|| format!("{{{{{name}}}}}"), str::to_owned));
         match self {
             Syntax::Go(missing_key) if text.contains("{{") => {
-                Template::parse("", &expand_normalize(text), Functions::Sprig)?
-                    .render(&Data::from(parameters), &Settings { missing_key, ..Settings::default() })
+                // A template must not proceed without the cluster's labels and annotations.
+                let lacks_metadata = text.contains(METADATA) && is_cluster_metadata(parameters, METADATA);
+                let missing_key = if lacks_metadata { MissingKey::Error } else { missing_key };
+                parse(text)?.render(&Data::from(parameters), &Settings { missing_key, ..Settings::default() })
             }
             _ => Ok(template::fast::render(text, &lookup)),
         }

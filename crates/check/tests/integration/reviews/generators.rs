@@ -273,3 +273,30 @@ fn a_parameter_that_no_generator_provides_stays_in_the_namespace() {
         assert_eq!(severities(&report, "{{ns}}"), Vec::from_iter(expected), "{report}");
     }
 }
+
+#[test]
+fn a_label_of_the_cluster_puts_only_its_dependants_in_doubt() {
+    let label = r#"{{ index .metadata.labels "env" }}"#;
+    for (old, new, expected) in [
+        ("metadata: {name: '", "metadata: {labels: {env: '{{ .metadata.labels.env }}'}, name: '".to_owned(), "error"),
+        ("metadata: {name: '", format!("metadata: {{name: '{label}-"), "error"),
+        ("metadata: {name: '", "metadata: {labels: {a: '{{ .absent | default 1 }}'}, name: '".to_owned(), "error"),
+        ("namespace: a}", format!("namespace: '{label}'}}"), "error"),
+        ("syncPolicy: {}", format!("project: '{label}'"), "error"),
+        ("path: apps", format!("path: apps, repoURL: '{label}'"), "warning"),
+        ("path: apps", format!("path: apps, directory: {{exclude: '{label}'}}"), "warning"),
+    ] {
+        let set = cluster_set("path: apps", "").replace(old, &new);
+        let files = [("set.yaml", &*set), ("apps/a.yaml", CLAIM)];
+        let report = review(&files, &[("apps/a.yaml", &CLAIM.replace("1Gi", "-1Gi"))]);
+        assert_eq!(severities(&report, "must be greater than zero"), [expected], "{new}: {report}");
+        expect(&report, "failed to generate", false);
+    }
+}
+
+#[test]
+fn another_label_may_select_another_namespace() {
+    let set = application_set("{clusters: {}}").replace("default", "'{{metadata.labels.team}}'");
+    let report = review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("set.yaml", &set.replace("team", "env"))]);
+    assert_eq!(severities(&report, "a namespace that depends on the cluster"), ["warning"], "{report}");
+}
