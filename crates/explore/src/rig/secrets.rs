@@ -14,6 +14,8 @@ use std::ops::RangeInclusive;
 
 /// The characters that can surround a password in a URL or a configuration file. It can contain them too.
 const DELIMITERS: &[char] = &['=', ':', '@', '/', ' ', '\t', '"', '\'', ',', ';', '&', '<', '>', '(', ')'];
+/// The entities of XML. The ampersand comes last, so that its replacement starts no other entity.
+const ENTITIES: [(&str, &str); 5] = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
 /// Parts of the lines that are likely to have a password.
 const SIGNS: [&str; 8] = ["@", "auth", "cred", "key", "pass", "pw", "secret", "token"];
 /// The length from which a value is masked. A shorter one occurs in names by coincidence.
@@ -29,7 +31,7 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
         secrets.note_secrets(&secret);
     }
     for bytes in contents(secret).map(|(_, bytes)| bytes).filter(|bytes| (SHORTEST..MAX_VALUE).contains(&bytes.len())) {
-        // Go prints a byte slice as decimal numbers.
+        // Go prints a byte slice as decimal numbers, whether or not it is a credential or a text.
         secrets.note_values(&Vec::from_iter(bytes.iter().map(u8::to_string)).join(" ").as_str().into());
         // A field of a JSON document can have several lines, or be in base64.
         if let Ok(document) = object::json::parse(&bytes) {
@@ -54,7 +56,8 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
         let named = BTreeSet::from_iter(named_passwords(value));
         for part in value.lines().flat_map(parts).chain(named.iter().copied()).collect::<BTreeSet<_>>() {
             let decoded = percent_decode_str(part).decode_utf8_lossy();
-            let forms = BTreeSet::from([part, &decoded]).into_iter();
+            let unescaped = ENTITIES.iter().fold(part.to_owned(), |text, (entity, plain)| text.replace(entity, plain));
+            let forms = BTreeSet::from([part, &decoded, &unescaped]).into_iter();
             let passwords = forms.filter(|form| named.contains(part) || may_be_password(form));
             passwords.for_each(|password| secrets.note_values(&password.into()));
         }
@@ -229,6 +232,8 @@ mod tests {
             ("url=pg://app:Zk3&pQ9;Lm2x@db-0.example.com/shop\nmax_connections = 100", "Zk3&pQ9;Lm2x"),
             ("password = Tr0ub4:dor3X", "Tr0ub4:dor3X"),
             (r#""app" "Zk8&pQ2;vL9(w""#, "Zk8&pQ2;vL9(w"),
+            ("<app><password>Hj5&amp;mN3(qW8,zX1</password></app>", "Hj5&mN3(qW8,zX1"),
+            ("requirepass correct-horse", "correct-horse"),
             ("scott/Oracle9Pass@db", "Oracle9Pass"),
             ("pg://app:Enc0ded%40Pass%2F9@db", "Enc0ded@Pass/9"),
             ("postgres://app:s3cr3t.pa55w0rd@db/shop", "s3cr3t.pa55w0rd"),

@@ -38,9 +38,15 @@ static SYLLABLES: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new("[A-Z]?[
 /// The punctuation that generated passwords have, and that names, paths and addresses lack.
 const SYMBOLS: &[u8] = b"!#$%&()*;<>?@^~";
 
-/// Matches the password in a URL, or the value of a setting whose name ends in a word for one.
+/// Matches the password in a URL, or the value of a setting whose name ends in one of the [`CREDENTIAL_KEYS`].
 static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    Regex::new(r#"(?i)://[^\s:/@]*:([^\s/]+)@|(?:pass|passwd|password|pwd|secret|token|(?:access|api|encryption|master|secret|signing)[_-]?key)["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#).ok()
+    let name = format!("(?:{})", CREDENTIAL_KEYS.join("|").replace("key", "[_-]?key"));
+    let url = r"://[^\s:/@]*:([^\s/]+)@";
+    let assignment = format!(r#"{name}["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#);
+    // A line of two words, as Redis has it. The `proxy_pass` of nginx ends in a semicolon.
+    let directive = format!(r#"^[ \t]*[\w.-]*{name}[ \t]+["']?([^\s"';=:][^\s"';]*)["']?[ \t]*$"#);
+    let element = format!(r"{name}>([^\s<]+)</");
+    Regex::new(&format!("(?imR){url}|{assignment}|{directive}|{element}")).ok()
 });
 
 /// Matches what can stand in the place of a credential: a switch, a variable, a template or the path of a file.
@@ -113,7 +119,7 @@ pub(crate) fn names_credential(key: &str) -> bool {
 /// Returns the parts of a text that are passwords by their position, whatever they look like.
 pub(crate) fn named_passwords(text: &str) -> impl Iterator<Item = &str> {
     let matches = NAMED.iter().flat_map(|pattern| pattern.captures_iter(text));
-    matches.filter_map(|found| Some(found.get(1).or(found.get(2))?.as_str()))
+    matches.filter_map(|found| Some(found.iter().skip(1).flatten().next()?.as_str()))
 }
 
 /// Returns whether a text mixes kinds of characters as a generated value does, and is neither an address nor a path.
@@ -200,6 +206,9 @@ mod tests {
             ("HASH_SALT", hex, hex),
             ("config", &format!(r#"{{"hashAlgorithm":"sha256","seed":"{hex}"}}"#), hex),
             ("config", "s3ForcePathStyle: true\npeers: 10.0.0.1:5432,10.0.0.2:5432", ""),
+            ("redis.conf", "port 6379\r\nrequirepass db-default\r\n", "db-default"),
+            ("app.ini", "license_key = trial-one", "trial-one"),
+            ("nginx.conf", "proxy_pass http://backend;\n# the password is set later", ""),
             ("checksum", hex, ""),
             ("config", &format!("image: db@sha256:{hex}"), ""),
             ("config", "allow_empty_password = yes\nbearer_token: ${AUTH}\npassword: /run/secrets/db", ""),
@@ -214,6 +223,7 @@ mod tests {
         for (value, expected) in [
             ("salt = 9f86d081884c7d659a2feaa0c55ad015\nport = 1", 1),
             ("m@7x!k#2p$9z&4w*8q", 1),
+            ("<users>\n<password>65e84be3</password>\n</users>", 1),
             ("-XX:+UseG1GC", 0),
             ("log_line_prefix = '%m[%p]%q%u@%d'", 0),
             ("image: db:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b", 0),
