@@ -31,6 +31,9 @@ is_adopted: dict[str, bool] = {}
 failures: list[OSError] = []
 marked: set[str] = set()
 locks: dict[str, str] = {}
+first_bodies: dict[str, Json] = {}
+generations: dict[str, int] = {}
+originals: dict[str, str] = {}
 
 
 def find(path: str) -> Json:
@@ -128,6 +131,17 @@ def reconcile(database: Json) -> None:
         data = old | data
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
     body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": data}
+    if "repairs-first" in BUGS and not old:
+        body = first_bodies.setdefault(uid, body)
+        send("POST", CONFIG_MAPS, body)
+        generations[uid] = database["metadata"]["generation"]
+        return
+    if "repairs-first" in BUGS and generations.get(uid) == database["metadata"]["generation"]:
+        return
+    if "remembers-name" in BUGS and locks.setdefault(name, uid) != uid:
+        return
+    if "updates-original" in BUGS and originals.setdefault(uid, data["id"]) != data["id"] and old:
+        return
     if "wipes" in BUGS:
         if data != old:
             send("DELETE", f"{CLAIMS}/{name}", tolerated=404)

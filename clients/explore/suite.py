@@ -1038,6 +1038,30 @@ def test_a_restarted_operator_has_to_repair_a_child(work: Path) -> None:
     expect(output, "ConfigMap default/db is missing", "after step 1 and a restart")
 
 
+def test_a_child_is_repaired_in_its_latest_version(work: Path) -> None:
+    output = explore(work, 1, "--operator=./settings.py repairs-first", "--oracle=repair", "small.yaml", "large.yaml").stdout
+    expect(output, 'data.replicas: "1" instead of "2" if ConfigMap default/db is deleted after step 2')
+
+
+def test_the_steps_and_the_probe_continue_after_a_repair(work: Path) -> None:
+    fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
+    scenario = {"operator": "./settings.py updates-original", "steps": ["small.yaml", "large.yaml"]}
+    for step, last in [(1, "step 2: large.yaml"), (2, "step 3: small.yaml")]:
+        (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "perturbation": {"step": step, "fault": fault}}))
+        expect(explore(work, 1, f"--replay={work}/replay").stdout, "has data.replicas", last)
+    explore(work, 0, f"--replay={work}/replay", "--operator=./settings.py")
+
+
+def test_a_recreated_resource_has_to_reach_the_state_of_a_new_cluster(work: Path) -> None:
+    output = explore(work, 1, "--operator=./settings.py remembers-name", "--oracle=history", "small.yaml", "large.yaml").stdout
+    expect(output, "ConfigMap default/db is missing without any fault", "delete:")
+
+
+def test_a_replay_ends_with_a_probe(work: Path) -> None:
+    fault = {"type": "lost-response", "write": {"verb": "create", "resource": "configmaps", "nth": 1}}
+    expect(inject(work, 1, "hangs-after-failure", fault), "ConfigMap default/db is missing", "step 3: small.yaml")
+
+
 def test_another_deletion_follows_a_fault_in_a_deletion(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py finalizes leaks-lock", "--oracle=deletion", "small.yaml").stdout
     expect(output, "is stuck on", "is lost in step 2", "step 4: delete:small.yaml")

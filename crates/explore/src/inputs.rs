@@ -12,6 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 const RETAINED: [&str; 6] =
     ["PersistentVolumeClaim", "PersistentVolume", "Secret", "Namespace", "CustomResourceDefinition", "Job"];
 
+/// The immutable field of a StatefulSet that keeps the first size of its claims.
+const CLAIM_TEMPLATES: &str = "spec.volumeClaimTemplates";
+
 /// Returns the steps that give a new cluster the same manifests, and apply each object once. Commands are left out.
 pub(crate) fn fresh(actions: &[Action]) -> Vec<Action> {
     let mut fresh: Vec<Action> = Vec::new();
@@ -262,6 +265,22 @@ fn is_unexpanded(difference: &Symptom, state: &Checkpoint) -> bool {
     field == "spec.resources.requests.storage" && state.can_expand(object) && size(actual) < size(expected)
 }
 
+/// Returns whether an object with a history can have the value `old` in a field that has the value `new` in a new object.
+pub(crate) fn is_trace(field: &str, old: Option<&str>, new: Option<&str>) -> bool {
+    match (old.map(|text| text.trim_matches('"')), new) {
+        _ if is_within(field, CLAIM_TEMPLATES) => true,
+        // The time of an update, or of a restart as `kubectl rollout restart` leaves it.
+        (Some(Object::VOLATILE), None) => {
+            is_within(field, "spec.template.metadata.annotations") || is_within(field, "metadata.annotations")
+        }
+        // A copy of the custom resource's generation counts its edits.
+        (Some(number), Some(_)) => {
+            field.contains("metadata.") && field.to_lowercase().ends_with("generation") && number.parse::<u64>().is_ok()
+        }
+        _ => false,
+    }
+}
+
 /// Returns whether a correct operator can cause a difference. `reports_problem` is set if the custom resource of its
 /// object is worse off than in a new cluster, or has a report about a volume.
 fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, reports_problem: bool) -> bool {
@@ -272,20 +291,7 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
         Symptom::Deleted { object } => is_edit && object.builtin_kind() == "Secret",
         // A deleted claim remains for as long as a Pod uses it.
         Symptom::Field { field, expected: None, .. } if *field == Object::DELETION[1..] => false,
-        // The time of an update, or of a restart as `kubectl rollout restart` leaves it.
-        Symptom::Field { field, actual: Some(time), expected: None, .. }
-            if time.trim_matches('"') == Object::VOLATILE
-                && (is_within(field, "spec.template.metadata.annotations")
-                    || is_within(field, "metadata.annotations")) =>
-        {
-            true
-        }
-        // A copy of the custom resource's generation counts its edits.
-        Symptom::Field { field, actual: Some(number), expected: Some(_), .. }
-            if field.contains("metadata.")
-                && field.to_lowercase().ends_with("generation")
-                && number.trim_matches('"').parse::<u64>().is_ok() =>
-        {
+        Symptom::Field { field, actual, expected, .. } if is_trace(field, actual.as_deref(), expected.as_deref()) => {
             true
         }
         // Clients wait for it before they trust the status.
@@ -312,7 +318,7 @@ fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, repo
         Symptom::Field { object, field, .. } | Symptom::Mismatch { object, field, .. } => {
             // Only what a client writes is compared in these statuses, and it is that client's work.
             (is_within(field, "status") && !matches!(object.builtin_kind(), "Service" | "Ingress" | "Node"))
-                || is_within(field, "spec.volumeClaimTemplates")
+                || is_within(field, CLAIM_TEMPLATES)
                 || matches!(object.builtin_kind(), "PersistentVolumeClaim" | "Job")
         }
         _ => false,

@@ -3,6 +3,7 @@
 use crate::checks::Strictness;
 use crate::custody::{self, Intent, Loss, Period};
 use crate::evidence::is_setback;
+use crate::inputs;
 use crate::perturbation::Fault;
 use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom, is_within};
 use std::collections::BTreeSet;
@@ -78,6 +79,7 @@ impl Transition<'_> {
                 }
                 _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
                 _ if replaced.iter().any(|loss| loss.explains(&difference)) => Weight::Harm,
+                _ if self.lacks_trace(&difference) => Weight::Hint,
                 Some(fault) if !losses.includes(&difference) => weigh(fault, &difference, after),
                 _ => Weight::Harm,
             };
@@ -101,6 +103,14 @@ impl Transition<'_> {
             Period { end: self.after, intent: Intent::Edit, user_commits },
         ];
         custody::losses(&periods, self.baseline)
+    }
+
+    /// Returns whether the new child differs from the references only as it does in a new cluster.
+    fn lacks_trace(&self, difference: &Symptom) -> bool {
+        let Symptom::Field { object, field, actual, expected } = difference else { return false };
+        let has_history = |child: &Id| self.before.created.iter().all(|new| new.id != *child);
+        self.deleted_child.is_some_and(|child| object.stands_for(child) && has_history(child))
+            && inputs::is_trace(field, expected.as_deref(), actual.as_deref())
     }
 
     /// Returns whether a claim is missing that the references delete too, and that they have only as a leftover.
@@ -291,6 +301,34 @@ mod tests {
             let transition = Transition { baseline, steps: 1..2, before, after, deleted_child: None };
             let symptoms = transition.judge(Some(&Fault::Downtime {}), Strictness::Strict).symptoms;
             assert_eq!(symptoms.len(), expected, "{claim} {remaining} {is_deleted}");
+        }
+    }
+
+    #[test]
+    fn a_repaired_child_may_lack_only_the_traces_of_earlier_steps() {
+        let fault = Fault::DeletedChild {
+            group: String::new(),
+            kind: "Deployment".into(),
+            object: "a".into(),
+            after_restart: false,
+        };
+        let restarted = "spec.template.metadata.annotations.restartedAt=2020-01-01T00:00:00Z";
+        for (usual, actual, is_new, symptoms) in [
+            ("spec.volumeClaimTemplates.size=1", "spec.volumeClaimTemplates.size=2", false, 0),
+            ("spec.volumeClaimTemplates.size=1", "spec.volumeClaimTemplates.size=2", true, 1),
+            ("metadata.labels.generation=1", "metadata.labels.generation=2", false, 0),
+            (restarted, "metadata.name=a", false, 0),
+            ("metadata.name=a", restarted, false, 1),
+            ("spec.replicas=2", "spec.replicas=1", false, 1),
+        ] {
+            let reference = run(&format!("> Deployment:{usual}"), 1);
+            let baseline = &Baseline::new(&[&reference], None);
+            let mut states = run(&format!("Deployment:{usual} > Deployment:{actual}"), 1);
+            states[0].created.retain(|_| is_new);
+            let (before, after) = (&states[0], &states[1]);
+            let transition =
+                Transition { baseline, steps: 2..2, before, after, deleted_child: Some(&after.objects[0].id) };
+            assert_eq!(transition.judge(Some(&fault), Strictness::Strict).symptoms.len(), symptoms, "{usual} {actual}");
         }
     }
 

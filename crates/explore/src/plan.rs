@@ -1,8 +1,10 @@
 //! Derives the perturbations that can matter from undisturbed runs.
 
+use crate::edit::Edit;
 use crate::perturbation::{Fault, Perturbation, Point};
 use crate::recording::Recording;
 use crate::rig::{Activity, Write};
+use crate::scenario::Action;
 use crate::state::{Baseline, Checkpoint, Id, Object};
 use crate::{Checks, ExtraFault, Oracle};
 use std::collections::BTreeSet;
@@ -13,8 +15,8 @@ const MAX_REPEATED_READS: usize = 3;
 /// Lower ranks are more likely to find something, and run first.
 pub(crate) type Rank = usize;
 
-/// Returns the perturbations of a sequence, given its undisturbed runs.
-pub(crate) fn plan(runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbation)> {
+/// Returns the perturbations of some steps, given their undisturbed runs.
+pub(crate) fn plan(actions: &[Action], runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbation)> {
     let mut planned = Vec::new();
     let Some(Recording { activities, .. }) = runs.first() else { return planned };
     for (step, activity) in activities.iter().enumerate() {
@@ -55,11 +57,15 @@ pub(crate) fn plan(runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbati
             add(Fault::Restart {}, Some(0), None);
         }
         if checks.oracles.contains(&Oracle::Repair) {
-            for id in children(runs, step).replaceable {
-                for (after_restart, rank) in [(false, 1), (true, 3)] {
-                    let Id { group, kind, .. } = id.clone();
-                    add(Fault::DeletedChild { group, kind, object: id.path(), after_restart }, Some(rank), None);
-                }
+            let Children { created, updated, .. } = children(runs, step);
+            // A resource that is paused has no claim to a repair.
+            let is_paused = actions[..step].last().is_some_and(|action| action.edits.iter().any(Edit::pauses));
+            let updated = updated.iter().filter(|_| !is_paused).map(|id| (id, false, 2));
+            for (id, after_restart, rank) in
+                created.iter().flat_map(|id| [(id, false, 1), (id, true, 3)]).chain(updated)
+            {
+                let Id { group, kind, .. } = id.clone();
+                add(Fault::DeletedChild { group, kind, object: id.path(), after_restart }, Some(rank), None);
             }
         }
         if checks.faults.contains(&ExtraFault::FailedRead) {
@@ -110,38 +116,48 @@ fn reads(runs: &[Recording], step: usize) -> Vec<Point> {
     points
 }
 
-/// The objects that the operator creates in a step, with `*` for the generated parts of their names.
+/// The objects of its own that the operator writes in a step, with `*` for the generated parts of their names.
 #[derive(Default)]
 pub(crate) struct Children {
     /// Those that it creates in every run, and can create again without a loss.
-    replaceable: BTreeSet<Id>,
+    created: BTreeSet<Id>,
+    /// The earlier ones of that sort that it changes, and has to repair in their new version.
+    updated: BTreeSet<Id>,
     pub skipped: BTreeSet<Id>,
 }
 
 /// Returns the children of one of the user's steps.
 pub(crate) fn children(runs: &[Recording], step: usize) -> Children {
     let baseline = Baseline::new(&Vec::from_iter(runs.iter().map(|run| run.checkpoints.as_slice())), None);
-    let new = Vec::from_iter(runs.iter().map(|run| {
+    let written = Vec::from_iter(runs.iter().map(|run| {
         let mut objects = baseline.named(&run.checkpoints[step]);
-        objects.retain(|(_, object)| run.checkpoints[step - 1].objects.iter().all(|old| old.id != object.id));
+        objects.retain(|(_, object)| is_written_child(run, step, object));
         objects
     }));
-    let Activity { writes, user_writes, .. } = &runs[0].activities[step];
     let retired = children_of_completed(&runs[0].checkpoints[step]);
     let mut children = Children::default();
-    for (name, object) in &new[0] {
-        let is_written = |writes: &[Write]| writes.iter().any(|write| write.id == object.id);
-        if !is_written(writes) || is_written(user_writes) || object.is_terminating() {
-            continue;
-        }
-        let is_in_every_run = new.iter().all(|run| run.iter().any(|(other, _)| other == name));
-        if is_replaceable(name, object) && is_in_every_run && !retired.contains(&object.id) {
-            children.replaceable.insert(name.clone());
-        } else {
-            children.skipped.insert(name.clone());
-        }
+    for (name, object) in &written[0] {
+        let is_in_every_run = written.iter().all(|run| run.iter().any(|(other, _)| other == name));
+        let list = match runs[0].checkpoints[step - 1].has(&object.id) {
+            _ if !is_replaceable(name, object) || !is_in_every_run || retired.contains(&object.id) => {
+                &mut children.skipped
+            }
+            true => &mut children.updated,
+            false => &mut children.created,
+        };
+        list.insert(name.clone());
     }
     children
+}
+
+/// Returns whether the operator has created an object in one of the user's steps, and has written it in `step`.
+fn is_written_child(run: &Recording, step: usize, object: &Object) -> bool {
+    let has = |writes: &[Write]| writes.iter().any(|write| write.id == object.id);
+    let last_absence = run.checkpoints[..step].iter().rposition(|state| !state.has(&object.id));
+    let lifetime = last_absence.map_or(&[][..], |absence| &run.activities[absence + 1..=step]);
+    let is_own = lifetime.first().is_some_and(|creation| has(&creation.writes))
+        && !lifetime.iter().any(|activity| has(&activity.user_writes));
+    is_own && has(&run.activities[step].writes) && !object.is_terminating()
 }
 
 /// Returns the objects of the custom resources that have run to completion, which nothing needs any more.

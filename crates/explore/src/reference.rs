@@ -35,7 +35,11 @@ impl Reference {
 
     /// Returns the reference whose steps a perturbed run takes.
     pub fn with_probe(&self) -> &Reference {
-        self.probed.as_deref().unwrap_or(self)
+        self.probed().unwrap_or(self)
+    }
+
+    pub fn probed(&self) -> Option<&Reference> {
+        self.probed.as_deref()
     }
 
     /// Stores the reference with a probe. Its runs have hurried through the shared steps, so it takes their timing over.

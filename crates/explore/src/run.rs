@@ -283,7 +283,7 @@ struct Run<'a> {
     activities: Vec<Activity>,
     /// The last step that the user has begun.
     last_step: usize,
-    /// The object that the fault has deleted.
+    /// The object that the fault has deleted, until its repair has been judged.
     deleted_child: Option<Id>,
     hints: Vec<Symptom>,
 }
@@ -315,8 +315,11 @@ impl Run<'_> {
                 let steps = self.perturb(perturbation).await?;
                 step = steps.end;
                 self.settle(steps, self.reaction(), self.aftermath(perturbation)).await?;
-                if matches!(perturbation.fault, Fault::DeletedChild { .. }) {
-                    // The references do not predict later states, because the child has lost its generated values.
+                let child = self.deleted_child.take();
+                if child
+                    .is_some_and(|child| self.hints.iter().filter_map(Symptom::object).any(|it| it.stands_for(&child)))
+                {
+                    // The new child lacks the traces of earlier steps, so the references do not predict later states.
                     return self.assert_from(step).await;
                 }
             } else {
@@ -654,10 +657,10 @@ impl Run<'_> {
             let losses = transition.losses();
             let is_halted = |object: &Id| halted.into_iter().flatten().any(|id| object.stands_for(id));
             judgement.symptoms.retain(|symptom| {
-                let is_abandoned =
-                    symptom.object().is_some_and(is_halted) && baseline.is_unfinished_work(perturbation.step, symptom);
-                !is_abandoned && !losses.is_rendered(symptom, rendered, baseline)
+                !symptom.object().is_some_and(is_halted) || !baseline.is_unfinished_work(perturbation.step, symptom)
             });
+            let is_rendered = |symptom: &mut Symptom| losses.is_rendered(symptom, rendered, baseline);
+            judgement.hints.extend(judgement.symptoms.extract_if(.., is_rendered));
         }
         judgement
     }

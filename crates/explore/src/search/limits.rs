@@ -50,8 +50,9 @@ impl Search<'_> {
         let is_strict = self.runner.rules.strictness == Strictness::Strict;
         let baseline = reference::guide(&runs, None).baseline;
         self.note_variation(&baseline);
-        // The runs that confirm a divergence are added to this one.
-        self.note_variation(&reference::guide(&reference.with_probe().runs.read(), None).baseline);
+        if let Some(probed) = reference.probed() {
+            self.note_variation(&reference::guide(&probed.runs.read(), None).baseline);
+        }
         for step in reference.sequence.first_new..=reference.sequence.actions.len() {
             let actions = &reference.sequence.actions[..step];
             runs.iter().for_each(|run| self.note_destruction(actions, run, &baseline));

@@ -328,6 +328,9 @@ impl Search<'_> {
         });
         let edited = if self.checks.edits > 0 { history.try_edits(deletes)? } else { Edited::default() };
         let of_edits = self.references_of_edits(&edited.sequences, &references[0])?;
+        *stage = Stage::References;
+        history.deadline = self.half_time();
+        let probed = history.probes(&Vec::from_iter(references.iter().chain(&of_edits)), &edited.effective)?;
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
             // A fault that repairs the wrong state would be blamed for the difference.
             if let Some(step) = step.filter(|_| !matches!(self.options.scope, Scope::Replay(_))) {
@@ -339,8 +342,9 @@ impl Search<'_> {
             }
         }
         references.extend(of_edits);
-        *stage = Stage::References;
-        self.add_probes(references, &edited.effective)?;
+        for (reference, probed) in references.iter_mut().zip(probed) {
+            probed.into_iter().for_each(|probed| reference.set_probed(probed));
+        }
         self.perturb_all(references)
     }
 

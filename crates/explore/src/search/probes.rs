@@ -1,39 +1,38 @@
 //! Extends the references by the steps that show whether the operator still works after a fault.
 
+use super::history::{History, Judgement, SAMPLES};
 use super::{REFERENCES, Search};
 use crate::checks::Strictness;
 use crate::probe::{self, EffectiveEdit, Subjects};
 use crate::recording::Recording;
-use crate::reference::{self, Reference};
+use crate::reference::Reference;
 use crate::scenario::{Action, Sequence};
 use crate::state::{Id, Symptom};
-use crate::{Error, Limit, Scope, pool};
+use crate::{Error, Limit, Oracle, Replay, Scope, pool};
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-impl Search<'_> {
-    /// Gives each reference its probe. That is evidence for a pass, so it is not needed once there is a finding.
-    /// A replay has the steps that its finding needs.
-    pub(super) fn add_probes(&self, references: &mut [Reference], edits: &[EffectiveEdit]) -> Result<(), Error> {
-        if self.runner.rules.strictness == Strictness::Lenient
-            || matches!(self.options.scope, Scope::Replay(_))
-            || !self.outcome.lock().report.findings.is_empty()
+impl History<'_> {
+    /// Returns each reference with its probe. That is evidence for a pass, so it is not needed once there is a finding.
+    pub fn probes(&self, references: &[&Reference], edits: &[EffectiveEdit]) -> Result<Vec<Option<Reference>>, Error> {
+        let search = self.search;
+        let has_fault = !matches!(search.options.scope, Scope::Replay(Replay { perturbation: None, .. }));
+        if search.runner.rules.strictness == Strictness::Lenient
+            || !has_fault
+            || !search.outcome.lock().report.findings.is_empty()
         {
-            return Ok(());
+            return Ok(Vec::new());
         }
-        let prober = Prober { search: self, edits, deadline: self.share_of_time(4) };
+        let prober = Prober { search, history: self, edits, deadline: search.share_of_time(4) };
         // The runs of one reference are parallel already.
-        let probed = pool::map(references, (self.jobs() / REFERENCES).max(1), self.room(), |it| prober.probed(it))?;
-        for (reference, probed) in references.iter_mut().zip(probed) {
-            probed.into_iter().for_each(|probed| reference.set_probed(probed));
-        }
-        Ok(())
+        pool::map(references, (search.jobs() / REFERENCES).max(1), search.room(), |it| prober.probed(it))
     }
 }
 
 struct Prober<'a> {
     search: &'a Search<'a>,
+    history: &'a History<'a>,
     edits: &'a [EffectiveEdit],
     /// The time since the start of the search after which no further probe is recorded. The faults need the rest.
     deadline: Duration,
@@ -50,13 +49,19 @@ impl Prober<'_> {
         let runs = reference.runs.read();
         let Subjects { all, required } = Subjects::of(sequence, &runs[0]);
         let mut attempts = probe::changes(&sequence.actions, &all, self.edits).into_iter();
-        let changed = attempts.find_map(|steps| self.extended(reference, steps, &required).transpose()).transpose()?;
+        let change =
+            |steps| Ok::<_, Error>(self.extended(reference, steps)?.filter(|it| self.has_reaction(it, &required)));
+        let changed = attempts.find_map(|steps| change(steps).transpose()).transpose()?;
         if sequence.is_extra(sequence.first_new) {
             return Ok(changed);
         }
         let first = sequence.actions.len() + 1;
         let steps = probe::recreation(&sequence.actions, &all);
-        let probed = self.extended(changed.as_ref().unwrap_or(reference), steps, &required)?.or(changed);
+        let recreated = self.extended(changed.as_ref().unwrap_or(reference), steps)?;
+        if recreated.as_ref().map(|it| self.is_wrong(it)).transpose()? == Some(true) {
+            return Ok(changed);
+        }
+        let probed = recreated.filter(|it| self.has_reaction(it, &required)).or(changed);
         let ignored = probe::ignored_kinds(&required, &probed.as_ref().unwrap_or(reference).runs.read()[0], first);
         if probed.is_none() || !ignored.is_empty() {
             let (limit, remedy) = match self.is_late() {
@@ -71,27 +76,11 @@ impl Prober<'_> {
         Ok(probed)
     }
 
-    /// Records the steps of a reference followed by some `steps`, unless the runs disagree on their result, or the
-    /// operator ignores all the `subjects` that they change.
-    fn extended(
-        &self,
-        reference: &Reference,
-        steps: Vec<Action>,
-        subjects: &BTreeSet<&Id>,
-    ) -> Result<Option<Reference>, Error> {
+    /// Records the steps of a reference followed by some `steps`, unless something prevents those.
+    fn extended(&self, reference: &Reference, steps: Vec<Action>) -> Result<Option<Reference>, Error> {
         if steps.is_empty() {
             return Ok(None);
         }
-        let changed: BTreeSet<_> =
-            subjects.iter().copied().filter(|id| steps.iter().any(|step| step.declares(id))).collect();
-        let unusable = |cause: &dyn Display| {
-            self.search
-                .outcome
-                .lock()
-                .hints
-                .insert(format!("`{}` cannot serve as a probe: {cause}", Sequence::describe(&steps)));
-            Ok(None)
-        };
         if self.is_late() {
             self.search.warn("some probes were shortened or left out; raise --time".to_owned());
             return Ok(None);
@@ -100,28 +89,45 @@ impl Prober<'_> {
         let sequence = Sequence::new([&reference.sequence.actions[..], &steps].concat(), first);
         let runs = self.search.record(&sequence, Some(reference))?;
         if let Some(obstacle) = obstacle(&runs, first) {
-            return unusable(obstacle);
+            self.note_unusable(&steps, obstacle);
+            return Ok(None);
         }
-        let Some(extended) = self.search.reference_of_runs(sequence, runs, Some(reference))? else { return Ok(None) };
+        self.search.reference_of_runs(sequence, runs, Some(reference))
+    }
+
+    /// Returns whether the operator reacts to the new steps of a reference, if they change any of the `subjects`.
+    fn has_reaction(&self, extended: &Reference, subjects: &BTreeSet<&Id>) -> bool {
+        let first = extended.sequence.first_new;
+        let steps = &extended.sequence.actions[first - 1..];
+        let changed: BTreeSet<_> =
+            subjects.iter().copied().filter(|id| steps.iter().any(|step| step.declares(id))).collect();
         let is_idle = |run: &Recording| {
             let ignored = probe::ignored_kinds(&changed, run, first);
             !changed.is_empty() && changed.iter().all(|id| ignored.contains(id.kind.as_str()))
         };
-        if extended.runs.read().iter().any(is_idle) {
-            return unusable(&"the operator does not react");
+        let has_reaction = !extended.runs.read().iter().any(is_idle);
+        if !has_reaction {
+            self.note_unusable(steps, &"the operator does not react");
         }
-        match disagreements(&extended).difference(&disagreements(reference)).next() {
-            Some(id) => unusable(&format!("the undisturbed runs disagree on {id}")),
-            None => Ok(Some(extended)),
-        }
+        has_reaction
     }
-}
 
-/// Returns the objects whose number or content varies between the runs of a reference without being generated.
-fn disagreements(reference: &Reference) -> BTreeSet<Id> {
-    let baseline = reference::guide(&reference.runs.read(), None).baseline;
-    let counts = baseline.masked().into_iter().filter(|(_, field)| field.is_none()).map(|(id, _)| id);
-    counts.chain(baseline.races().into_iter().map(|(id, _)| id)).collect()
+    /// Applies the `history` oracle to the end of a recreation, and returns whether that gives a finding. The other parts
+    /// of a probe are not checked, because the operator may decline them.
+    fn is_wrong(&self, recreated: &Reference) -> Result<bool, Error> {
+        let actions = &recreated.sequence.actions;
+        if !self.search.checks.oracles.contains(&Oracle::History) || recreated.declarative_steps() < actions.len() {
+            return Ok(false);
+        }
+        let run = &recreated.runs.read()[0];
+        let comparison = self.history.compare(actions, run, SAMPLES)?;
+        Ok(matches!(self.history.judge(actions, run, comparison)?, Judgement::Finding))
+    }
+
+    fn note_unusable(&self, steps: &[Action], cause: &dyn Display) {
+        let hint = format!("`{}` cannot serve as a probe: {cause}", Sequence::describe(steps));
+        self.search.outcome.lock().hints.insert(hint);
+    }
 }
 
 /// Returns why every run has failed in the probe that starts at a step, unless the operator is at fault. The user has

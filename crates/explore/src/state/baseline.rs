@@ -47,6 +47,10 @@ impl Checkpoint {
         self.objects.iter().chain(&self.created).chain(&self.deleted).map(Arc::as_ref)
     }
 
+    pub fn has(&self, id: &Id) -> bool {
+        self.objects.iter().any(|object| object.id == *id)
+    }
+
     /// Returns whether an object was added or removed, even briefly, or now differs outside its status and metadata.
     pub fn is_reconfigured_since(&self, before: &Checkpoint) -> bool {
         let [old, new] = [before, self].map(|state| {
