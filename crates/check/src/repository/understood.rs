@@ -26,7 +26,8 @@ const ABSENT: &str = "Absent";
 
 /// The fields of each type. A kind stands for its `spec`, and a type can have several rows. With `field:Type`, the value
 /// is looked up in turn, with `field:[Type]` each of its items, and with `field:{Type}` each of its entries. Any other
-/// field can have any content. A row `Type/Kind` replaces that of the type for a value with that `kind`.
+/// field can have any content. A row `Type/Kind` replaces that of the type for a value with that `kind`. A last
+/// field `*` stands for all others, which the server drops.
 const FIELDS: &[(&str, &str)] = &[
     // Argo CD: pkg/apis/application/v1alpha1.
     ("Application", "source:Source sources:[Source] sourceHydrator:Hydrator destination:Destination"),
@@ -52,15 +53,15 @@ const FIELDS: &[(&str, &str)] = &[
     ("ApplicationSet", "applyNestedSelectors:Flag"),
     ("ApplicationSet", "syncPolicy:SetPolicy strategy preservedFields:Hold ignoreApplicationDifferences:Hold"),
     ("SetPolicy", "applicationsSync:Hold preserveResourcesOnDeletion"),
-    ("Generator", "list:List clusters:Clusters git:Git matrix:Matrix merge:Merge selector"),
+    ("Generator", "list:List clusters:Clusters git:Git matrix:Matrix merge:Merge selector:Selector"),
     // These are reported as gaps.
     ("Generator", "clusterDecisionResource plugin pullRequest scmProvider"),
     ("List", "elements elementsYaml template"),
-    ("Clusters", "selector values template"),
-    (
-        "Git",
-        "repoURL revision directories:[GitPath] files:[GitPath] pathParamPrefix values template requeueAfterSeconds",
-    ),
+    ("Clusters", "selector:Selector values:{Text} template"),
+    ("Selector", "matchLabels:{Text} matchExpressions:[Requirement] *"),
+    ("Requirement", "key:Text operator:Text values:[Text] *"),
+    ("Git", "repoURL revision directories:[GitPath] files:[GitPath] pathParamPrefix"),
+    ("Git", "values:{Text} template requeueAfterSeconds"),
     ("GitPath", "path exclude"),
     ("Matrix", "generators:[Generator] template"),
     ("Merge", "generators:[Generator] mergeKeys template"),
@@ -161,6 +162,11 @@ pub(crate) fn rejections(object: &Value) -> Vec<Diagnostic> {
     if let Some(template) = object.at(&["spec", "template", "spec"]).filter(|_| kind == "ApplicationSet") {
         faults.extend(malformed_fields_at("Application", "spec.template.spec", template));
     }
+    let spec = spec_of(object);
+    let is_absent = |key| spec.get(key).is_none_or(Value::is_null);
+    if kind == "HelmRelease" && spec.as_object().is_some() && is_absent("chart") && is_absent("chartRef") {
+        faults.push(("spec".to_owned(), "either chart or chartRef must be set"));
+    }
     let report = |(field, fault): (String, &str)| Diagnostic::new(Severity::Error, &field, format!("{field}: {fault}"));
     faults.into_iter().map(report).collect()
 }
@@ -239,7 +245,7 @@ fn leaves<'a>(type_name: &str, path: &str, value: &'a Value) -> Vec<Leaf<'a>> {
                 pending.extend(absent.map(|key| (ABSENT, field::child(&path, key), &Value::Null)));
                 for (key, value) in entries(value, &[]).filter(|(_, child)| !child.is_null()) {
                     let path = field::child(&path, key);
-                    match fields_of(type_name).find(|(name, _)| *name == key) {
+                    match fields_of(type_name).find(|(name, _)| [key, "*"].contains(name)) {
                         // An empty value has no effect, but it can have the wrong type.
                         None | Some((_, "" | LIVE | HOLD)) if !is_set(value) => {}
                         Some((_, inner)) => pending.push((inner, path, value)),

@@ -20,6 +20,7 @@ use crate::input::place::Fragment;
 use crate::input::{Manifest, file};
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
+use crate::unknown::is_unknown_at;
 use object::selector::Labels;
 use object::{Map, Value, json, map, yaml};
 use runtime::internal::Semantics;
@@ -86,6 +87,10 @@ pub(super) fn targets(
     {
         let message = "Argo CD needs exactly one of destination.name and destination.server";
         build.findings.push(Owner::new(manifest, spec).finding(Severity::Error, "destination", message));
+    }
+    let may_have_source = application.doubt.is_some() || is_unknown_at(&application.value, &["spec", "sources"]);
+    if context.follows_all() && application.sources().is_empty() && !may_have_source {
+        Owner::new(manifest, spec).fail("", "Argo CD needs a source, sources or a sourceHydrator", build);
     }
     let mut targets = Vec::new();
     for (field, value) in application.sources() {
