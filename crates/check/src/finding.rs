@@ -62,6 +62,8 @@ pub(crate) enum Cause {
     CatalogRule,
     /// The server does not accept what a controller creates from an object's templates, such as a workload's Pods.
     RejectedTemplate,
+    /// The server advises the author of a controller to give its finalizer another name.
+    FinalizerName,
     /// Another object lacks what this one refers to.
     Reference,
     /// It concerns the difference from the previous version.

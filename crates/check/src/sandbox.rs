@@ -234,6 +234,9 @@ fn warning(header: &header::HeaderValue) -> Diagnostic {
         (Some(path), ..) => (path.trim_matches('"'), Cause::UnknownField),
         (_, Some((path, _)), _) => (path.trim_matches('"'), Cause::FieldOfOtherVersion),
         _ if text.starts_with("would violate PodSecurity") => ("", Cause::RejectedTemplate),
+        (.., Some((path, cause))) if cause.contains("prefer a domain-qualified finalizer") => {
+            (path, Cause::FinalizerName)
+        }
         (.., Some(("tls", cause))) if cause.contains("certificate input") => ("data[tls.crt]", Cause::Other),
         (.., Some(("tls", _))) => ("data[tls.key]", Cause::Other),
         (.., Some((path, _))) if !path.contains(' ') => (path, Cause::Other),

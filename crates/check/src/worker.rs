@@ -16,7 +16,7 @@ use std::process::{Command, ExitStatus, Stdio};
 
 const SEVERITIES: [Severity; 5] =
     [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
-const CAUSES: [Cause; 20] = [
+const CAUSES: [Cause; 21] = [
     Cause::Other,
     Cause::UnknownField,
     Cause::UndeclaredField,
@@ -34,6 +34,7 @@ const CAUSES: [Cause; 20] = [
     Cause::UnlistedField,
     Cause::FailedMerge,
     Cause::InvalidMetadata,
+    Cause::FinalizerName,
     Cause::RelaxedRule,
     Cause::NoStandIn,
     Cause::UncheckedChange,

@@ -32,6 +32,7 @@ pub(crate) enum Doubt {
     LiveValue,
     ExpiredJob,
     User,
+    OtherParent,
     ClusterSelector,
     IncompleteBuild,
     UnknownField,
@@ -61,6 +62,7 @@ impl Doubt {
             Doubt::LiveValue => "the deployer or the template may keep the value that the cluster has",
             Doubt::ExpiredJob => "the previous Job may be gone, because it has ttlSecondsAfterFinished",
             Doubt::User => "the policy depends on the requesting user, who is unknown",
+            Doubt::OtherParent => "another parent applies its deployer with settings that work",
             Doubt::ClusterSelector => "no cluster is known to match its ApplicationSet",
             Doubt::IncompleteBuild => "the build lacks a component, a patch or a transformer",
             Doubt::UnknownField => "its deployer has a field whose effect is unknown",
@@ -74,7 +76,7 @@ impl Doubt {
     }
 }
 
-/// The severity of a diagnostic, and the reason why it is not an error.
+/// The severity of a diagnostic, and the reason why it is not an error, or else a remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Judgement {
     pub severity: Severity,
@@ -179,14 +181,19 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
         }
         (Severity::Error, _) => match facts.doubt(diagnostic) {
             Some(doubt @ Doubt::UnknownValues) if !settings.is_thorough() => with(Severity::Note, Some(doubt.reason())),
+            None => with(severity, facts.patch_remedy(diagnostic)),
             doubt => Some(Judgement::of(severity, doubt)),
         },
         (_, Cause::UnknownUpdate) if settings.reviews => {
             with(Severity::Warning, Some("the update may be rejected unless the value stays the same"))
         }
         (_, Cause::NoStandIn) if settings.is_thorough() => with(Severity::Warning, None),
+        // A manifest must use the name that the finalizer's controller has chosen.
+        (_, Cause::FinalizerName) if settings.is_thorough() => with(Severity::Note, None),
         // The user cannot fix the deprecated fields of another project's chart.
-        (Severity::Warning, Cause::Other) if manifest.is_of_release && !settings.require_coverage => {
+        (Severity::Warning, Cause::Other | Cause::FinalizerName)
+            if manifest.is_of_release && !settings.require_coverage =>
+        {
             with(Severity::Note, None)
         }
         (Severity::Warning, Cause::Reference) if !deployer.site.is_cluster && !settings.is_thorough() => {

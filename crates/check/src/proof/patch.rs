@@ -4,7 +4,7 @@ use super::Facts;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::follow;
 use crate::input::{Manifest, is_crd, path};
-use crate::inventory::{Entry, Method};
+use crate::inventory::{Entry, Method, Tool};
 use crate::references;
 use crate::repository::fields::entries;
 use std::collections::HashSet;
@@ -21,18 +21,14 @@ impl Facts<'_> {
     /// rule that applies decides.
     pub(super) fn may_be_patch(&self, error: &Diagnostic) -> bool {
         let Entry { manifest, deployer, .. } = self.entry;
-        let Some(Omission { part, .. }) = Omission::of(error, manifest) else { return false };
-        // The deployer removes what it has applied before.
-        let was_applied = self.previous.is_some_and(|old| follow(&old.manifest.value, &part).is_some());
-        if was_applied || manifest.value.name().is_empty() {
+        if !self.may_be_completed(error) {
             return false;
         }
         if deployer.may_patch(&manifest.value) {
             return true;
         }
         let omissions = Vec::from_iter(self.diagnostics.iter().filter_map(|error| Omission::of(error, manifest)));
-        let is_required = |omission: &Omission| omission.error.message.contains(": Required value");
-        if !self.may_refute() || !omissions.iter().any(is_required) {
+        if !(self.may_refute() || self.was_incomplete()) || !omissions.iter().any(|it| is_required(it.error)) {
             return false;
         }
         // Only server-side apply retains the fields of another field manager.
@@ -45,6 +41,29 @@ impl Facts<'_> {
             return false;
         }
         deployer.merges(manifest) && self.is_fragment(&omissions)
+    }
+
+    /// Returns how to declare that the object is a patch, if that would excuse an error and a whole part is absent.
+    pub(super) fn patch_remedy(&self, error: &Diagnostic) -> Option<&'static str> {
+        let lacks_part = is_required(error) && !error.field.contains('[');
+        (self.entry.deployer.tool == Tool::Flux && lacks_part && self.may_be_completed(error)).then_some(
+            "if it patches an object that the cluster has, annotate it with `kustomize.toolkit.fluxcd.io/ssa: merge`",
+        )
+    }
+
+    /// Returns whether an error is about an absent part that a live object would retain.
+    fn may_be_completed(&self, error: &Diagnostic) -> bool {
+        let manifest = self.entry.manifest;
+        let Some(Omission { part, .. }) = Omission::of(error, manifest) else { return false };
+        // The deployer removes what it has applied before.
+        let was_applied = self.previous.is_some_and(|old| follow(&old.manifest.value, &part).is_some());
+        !was_applied && !manifest.value.name().is_empty()
+    }
+
+    /// Returns whether a cluster already gets a version that lacks a required field, and that can only be a patch too.
+    fn was_incomplete(&self) -> bool {
+        self.entry.deployer.site.is_cluster
+            && self.diagnostics.iter().any(|other| other.cause == Cause::UncheckedUpdate && is_required(other))
     }
 
     /// Returns whether another field manager applies the same object with an omitted field. All deployers of one tool
@@ -79,13 +98,24 @@ impl<'a> Omission<'a> {
         if error.severity != Severity::Error || error.cause == Cause::RejectedUpdate {
             return None;
         }
-        // The server blames the labels of a template for an absent selector.
-        let lacks_selector =
-            error.field == "spec.template.metadata.labels" && manifest.field("spec.selector").is_none();
-        let blames_labels = lacks_selector && manifest.field(&error.field).is_some();
-        let mut part = path::parse(if blames_labels { "spec.selector" } else { &error.field }, is_crd(&manifest.value));
+        let source = other_side(error).filter(|other| manifest.field(other).is_none());
+        let field = source.as_deref().filter(|_| manifest.field(&error.field).is_some()).unwrap_or(&error.field);
+        let mut part = path::parse(field, is_crd(&manifest.value));
         let length = (1..=part.len()).find(|length| follow(&manifest.value, &part[..*length]).is_none())?;
         part.truncate(length);
         Some(Omission { error, part })
     }
+}
+
+fn is_required(error: &Diagnostic) -> bool {
+    error.message.contains(": Required value")
+}
+
+/// Returns the field with which the server has compared the one that an error blames.
+fn other_side(error: &Diagnostic) -> Option<String> {
+    if error.field == "spec.template.metadata.labels" {
+        return Some("spec.selector".to_owned());
+    }
+    let (container, _) = error.field.split_once("].volumeMounts[").filter(|_| error.message.contains(": Not found"))?;
+    Some(format!("{}.volumes", container.rsplit_once('.')?.0))
 }

@@ -90,6 +90,7 @@ pub(super) fn assemble(
         applies_by_default.entry(site).or_insert_with(|| flux::applies_releases(of_site));
     }
 
+    let contested = contested(&nodes, is_live);
     let mut managed = Vec::new();
     let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
     let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
@@ -155,7 +156,9 @@ pub(super) fn assemble(
         node.build.findings.extend(marks::report_long_name(context, &deployer, &tracking_methods));
         // A review fails only on what a change breaks, which needs no matching cluster.
         let may_be_unused = !context.sources.reviews && deployer.lineage().any(Deployer::needs_matching_cluster);
-        let doubt_of_build = may_be_unused.then_some(Doubt::ClusterSelector);
+        let doubt_of_build = may_be_unused
+            .then_some(Doubt::ClusterSelector)
+            .or(contested.contains(&position).then_some(Doubt::OtherParent));
         for finding in node.build.findings.drain(..) {
             let is_of_declaration = deployer.place.as_ref().is_some_and(|place| place.source().name == finding.file);
             let doubt = if is_of_declaration { doubt_of_declaration } else { deployer.doubt }.max(doubt_of_build);
@@ -193,6 +196,22 @@ pub(super) fn assemble(
         context.sources.reviews,
     ));
     Built { build: all, deployers: listed, read }
+}
+
+/// Returns the positions of the deployers whose builds fail, although another parent applies the same document to the
+/// same cluster in a form that builds. The two overwrite each other, so either form can be in effect.
+fn contested(nodes: &[Node], is_live: impl Fn(&Node) -> bool) -> HashSet<usize> {
+    let is_sound =
+        |node: &Node| !node.build.has_error() && node.unset.as_ref().is_none_or(|(_, names)| names.is_empty());
+    let document = |Node { root, deployer, .. }: &Node| {
+        let place = deployer.place.as_ref()?;
+        Some((*root, deployer.site.name.clone(), deployer.name.clone(), place.source().name.clone(), place.start()))
+    };
+    let is_built = |node: &&Node| is_live(node) && is_sound(node) && !node.build.manifests.is_empty();
+    let built = nodes.iter().filter(is_built).filter(|node| node.deployer.doubt.is_none());
+    let parents: HashMap<_, _> = built.filter_map(|node| Some((document(node)?, node.parent))).collect();
+    let has_rival = |node: &Node| document(node).and_then(|it| parents.get(&it)).is_some_and(|it| *it != node.parent);
+    (0..nodes.len()).filter(|position| !is_sound(&nodes[*position]) && has_rival(&nodes[*position])).collect()
 }
 
 /// Records why some objects of a deployer are unknown, and the files that they depend on.

@@ -8,7 +8,7 @@ const REPLACED: &str = "replacements: [{source: {kind: Secret, name: remote}, ta
 const PATCH: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: remote}, spec: {replicas: 2}}";
 
 /// Returns the report of a check that is no review, with the default semantics.
-fn check(files: &Files) -> String {
+pub(super) fn check(files: &Files) -> String {
     let root = repository(files);
     let inventory = read_repository(&Sources { reviews: false, ..sources(root.path()) });
     run(&inventory, None, &Settings::default()).unwrap().json(&inventory.coverage)
@@ -194,4 +194,45 @@ fn the_url_of_a_source_can_come_from_a_variable() {
 fn flux_drops_labels_that_are_no_mapping() {
     let report = check(&with_variables(&CONFIG_MAP.replace("{name", "{labels: 'a = b', name")));
     assert_eq!(severities(&report, "labels"), ["warning"], "{report}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_change_may_extend_a_patch_of_a_live_object() {
+    let flux = kustomization("dns", "dns", "interval: 1h, prune: true");
+    let old = PATCH.replace("name: remote", "name: coredns, namespace: kube-system");
+    let with_container = |fields: &str| {
+        old.replace("replicas: 2", &format!("template: {{spec: {{containers: [{{name: coredns, {fields}}}]}}}}"))
+    };
+    let files = [("flux/a.yaml", &*flux), ("dns/a.yaml", &old)];
+    for (fields, part, expected) in [
+        ("resources: {limits: {memory: 1Gi}}", "image: Required value", "warning"),
+        ("volumeMounts: [{name: config, mountPath: /a}]", "Not found", "warning"),
+        ("imagePullPolicy: Rarely", "Unsupported value", "error"),
+    ] {
+        let report = review(&files, &[("dns/a.yaml", &with_container(fields))]);
+        assert_eq!(severities(&report, part), [expected], "{report}");
+    }
+    let report = review(&[files[0], ("dns/b.yaml", CONFIG_MAP)], &[files[1]]);
+    assert!(severities(&report, "ssa: merge").contains(&"error".to_owned()), "{report}");
+    let whole = DEPLOYMENT.replace("{name: web}", "{name: coredns, namespace: kube-system}");
+    let report = review(&[files[0], ("dns/a.yaml", &whole)], &[files[1]]);
+    assert_eq!(severities(&report, "spec.selector: Required value"), ["error"], "{report}");
+    expect(&report, "ssa: merge", false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_build_error_needs_every_parent_of_its_deployer() {
+    let patch = r#"{"op": "add", "path": "/spec/decryption", "value": {"provider": "sops"}}"#;
+    let decrypts = format!("patches: [{{target: {{name: apps}}, patch: '[{patch}]'}}]");
+    for (rest, expected) in [(&*decrypts, "warning"), ("", "error")] {
+        let parents = [kustomization("one", "children", ""), kustomization("two", "children", rest)];
+        let report = check(&[
+            ("flux/a.yaml", &parents.join("\n---\n")),
+            ("children/a.yaml", &kustomization("apps", "apps", "")),
+            ("apps/a.yaml", VARIABLES),
+        ]);
+        assert_eq!(severities(&report, "has no spec.decryption"), [expected], "{report}");
+    }
 }

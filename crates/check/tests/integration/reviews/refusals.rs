@@ -133,6 +133,9 @@ fn a_mistake_that_every_version_of_a_deployers_crd_rejects_is_an_error() {
         ("  chart:", "  dependsOn: [db]\n  chart:", "spec.dependsOn[0]: must be a mapping"),
         ("  chart:", "  valuesFrom: {kind: Secret, name: a}\n  chart:", "spec.valuesFrom: must be a list"),
         ("  chart:", "  install: {remediation: {retries: three}}\n  chart:", "retries: must be an integer"),
+        ("  chart:", "  values:", "either chart or chartRef must be set"),
+        ("source: {repoURL: git, path: apps}, ", "", "Argo CD needs a source"),
+        ("source: {repoURL: git, path: apps}", "sources: []", "Argo CD needs a source"),
         ("project: main", "project: main, revisionHistoryLimit: 1, later: 1", ""),
     ] {
         let deployers = format!("{APPLICATION}---\n{}", RELEASE.replace("flux-system", "other"));
@@ -256,4 +259,27 @@ fn an_interval_of_flux_needs_one_of_four_units() {
             review(&with_variables(CONFIG_MAP), &[("flux.yaml", &FLUX.replace("1h", &format!("'{interval}'")))]);
         expect(&report, "spec.interval: must be a duration", !is_valid);
     }
+}
+
+#[test]
+fn the_selectors_and_the_values_of_a_generator_have_only_strings() {
+    for (generator, expected) in [
+        ("clusters: {selector: {matchLabels: {env: true}}}", &["error"][..]),
+        ("clusters: {selector: {matchLabels: {env: 'true'}}}", &[]),
+        ("clusters: {selector: {matchExpressions: [{key: a, operator: In, values: [1]}]}}", &["error"]),
+        ("clusters: {values: {replicas: 2}}", &["error"]),
+        ("clusters: {}, selector: {matchLabels: {env: true}}", &["error"]),
+    ] {
+        let report = review_generators("{clusters: {}}", &format!("{{{generator}}}"));
+        assert_eq!(severities(&report, "must be a string"), expected, "{report}");
+    }
+}
+
+#[test]
+fn the_advice_about_the_name_of_a_finalizer_is_a_note() {
+    let widget = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: a, finalizers: [cleanup.example.com]}}";
+    let report = review(&[("crd.yaml", WIDGETS)], &[("a.yaml", widget)]);
+    assert_eq!(severities(&report, "prefer a domain-qualified"), ["note"], "{report}");
+    let report = partial::check(&[("crd.yaml", WIDGETS), ("a.yaml", widget)]);
+    assert_eq!(severities(&report, "prefer a domain-qualified"), ["warning"], "{report}");
 }
