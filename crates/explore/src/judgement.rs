@@ -80,7 +80,7 @@ impl Transition<'_> {
                 _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
                 _ if replaced.iter().any(|loss| loss.explains(&difference)) => Weight::Harm,
                 _ if self.lacks_trace(&difference) => Weight::Hint,
-                Some(fault) if !losses.includes(&difference) => weigh(fault, &difference, after),
+                Some(fault) if fault.is_at_rest() && !losses.includes(&difference) => self.weigh(fault, &difference),
                 _ => Weight::Harm,
             };
             match weight {
@@ -103,6 +103,36 @@ impl Transition<'_> {
             Period { end: self.after, intent: Intent::Edit, user_commits },
         ];
         custody::losses(&periods, self.baseline)
+    }
+
+    /// Returns the significance of a difference that loses no data, after a fault at rest.
+    fn weigh(&self, fault: &Fault, difference: &Symptom) -> Weight {
+        let object = difference.object().filter(|_| self.may_follow_from(fault, difference));
+        let Some(object) = object else { return Weight::Harm };
+        match (fault, difference) {
+            // A new version or a new child may need a migration.
+            (Fault::Upgrade {} | Fault::DeletedChild { .. }, _) if object.builtin_kind() == "Job" => Weight::Expected,
+            (Fault::DeletedChild { .. }, Symptom::Deleted { .. }) => Weight::Expected,
+            (_, Symptom::Regenerated { .. }) if fault.deletes(object) => Weight::Expected,
+            (Fault::DeletedChild { .. }, _) if !fault.deletes(object) && may_follow_repair(difference, self.after) => {
+                Weight::Hint
+            }
+            _ => Weight::Harm,
+        }
+    }
+
+    /// Returns whether a difference can be a direct result of the fault. Later steps have to work as they do without it.
+    fn may_follow_from(&self, fault: &Fault, difference: &Symptom) -> bool {
+        let is_inherited = || {
+            let earlier = self.baseline.judge(self.steps.start..self.steps.start, self.before, self.before);
+            earlier.iter().any(|known| known.is_same_harm(difference))
+        };
+        // A new version may postpone its migration until an edit.
+        let is_extra = difference.surplus().is_some() || difference.is_final();
+        self.steps.is_empty()
+            || is_extra && matches!(fault, Fault::Upgrade {})
+            || is_placement(difference)
+            || is_inherited()
     }
 
     /// Returns whether the new child differs from the references only as it does in a new cluster.
@@ -134,21 +164,6 @@ impl Transition<'_> {
     }
 }
 
-/// Returns the significance of a difference that loses no data.
-fn weigh(fault: &Fault, difference: &Symptom, state: &Checkpoint) -> Weight {
-    let Some(object) = difference.object() else { return Weight::Harm };
-    match (fault, difference) {
-        // A new version or a new child may need a migration.
-        (Fault::Upgrade {} | Fault::DeletedChild { .. }, _) if object.builtin_kind() == "Job" => Weight::Expected,
-        (Fault::DeletedChild { .. }, Symptom::Deleted { .. }) => Weight::Expected,
-        (_, Symptom::Regenerated { .. }) if fault.deletes(object) => Weight::Expected,
-        (Fault::DeletedChild { .. }, _) if !fault.deletes(object) && may_follow_repair(difference, state) => {
-            Weight::Hint
-        }
-        _ => Weight::Harm,
-    }
-}
-
 /// Returns whether a difference in another object may be a record of a repair, or refer to the new child.
 fn may_follow_repair(difference: &Symptom, state: &Checkpoint) -> bool {
     match difference {
@@ -156,18 +171,19 @@ fn may_follow_repair(difference: &Symptom, state: &Checkpoint) -> bool {
         Symptom::Field { field, .. } if is_within(field, "metadata.annotations") => true,
         // The operator may restart the Pods that need the new child.
         Symptom::Field { field, expected: None, .. } => field.contains(".metadata.annotations."),
-        Symptom::Field { actual: Some(actual), expected: Some(expected), .. } => {
-            let is_placement = |text: &str| PLACEMENTS.iter().any(|start| text.contains(start));
-            let [own, usual] = [actual, expected]
-                .map(|text| BTreeSet::from_iter(text.split(|c: char| !c.is_alphanumeric() && !".-".contains(c))));
-            is_placement(actual)
-                && is_placement(expected)
-                && own.symmetric_difference(&usual).all(|word| is_placement(word))
-        }
         Symptom::Regenerated { .. } => true,
         Symptom::Count { expected, .. } => *expected == 0,
-        _ => false,
+        _ => is_placement(difference),
     }
+}
+
+/// Returns whether two values differ only in the nodes that they refer to.
+fn is_placement(difference: &Symptom) -> bool {
+    let Symptom::Field { actual: Some(actual), expected: Some(expected), .. } = difference else { return false };
+    let names_node = |text: &str| PLACEMENTS.iter().any(|start| text.contains(start));
+    let [own, usual] = [actual, expected]
+        .map(|text| BTreeSet::from_iter(text.split(|c: char| !c.is_alphanumeric() && !".-".contains(c))));
+    names_node(actual) && names_node(expected) && own.symmetric_difference(&usual).all(|word| names_node(word))
 }
 
 #[cfg(test)]
@@ -329,6 +345,26 @@ mod tests {
             let transition =
                 Transition { baseline, steps: 2..2, before, after, deleted_child: Some(&after.objects[0].id) };
             assert_eq!(transition.judge(Some(&fault), Strictness::Strict).symptoms.len(), symptoms, "{usual} {actual}");
+        }
+    }
+
+    #[test]
+    fn a_later_step_keeps_only_the_differences_that_the_fault_has_left() {
+        let repair =
+            Fault::DeletedChild { group: String::new(), kind: "Pod".into(), object: "a".into(), after_restart: false };
+        for (fault, reference, actual, symptoms) in [
+            (&repair, "Db:status.repairs=0 > Db:status.repairs=0", "Db:status.repairs=1 > Db:status.repairs=1", 0),
+            (&repair, "Db:status.size=1 > Db:status.size=2", "Db:status.size=1 > Db:status.size=1", 1),
+            (&repair, "ConfigMap:data.k=1 >", "ConfigMap:data.k=1 > ConfigMap:data.k=1", 1),
+            (&repair, "> Db:spec.peer=node-1", "> Db:spec.peer=node-2", 0),
+            (&Fault::Upgrade {}, "> Job:spec.v=1", ">", 1),
+            (&Fault::Upgrade {}, "Job:spec.v=1 > Job:spec.v=1", ">", 0),
+            (&Fault::Upgrade {}, ">", "> Job:spec.v=1", 0),
+        ] {
+            let baseline = &Baseline::new(&[&run(reference, 1), &run(reference, 2)], None);
+            let [before, after] = &run(actual, 3)[..] else { panic!("{actual}") };
+            let transition = Transition { baseline, steps: 1..2, before, after, deleted_child: None };
+            assert_eq!(transition.judge(Some(fault), Strictness::Strict).symptoms.len(), symptoms, "{actual}");
         }
     }
 
