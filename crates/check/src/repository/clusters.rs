@@ -201,17 +201,15 @@ pub(super) fn assemble(
 /// Returns the positions of the deployers whose builds fail, although another parent applies the same document to the
 /// same cluster in a form that builds. The two overwrite each other, so either form can be in effect.
 fn contested(nodes: &[Node], is_live: impl Fn(&Node) -> bool) -> HashSet<usize> {
-    let is_sound =
-        |node: &Node| !node.build.has_error() && node.unset.as_ref().is_none_or(|(_, names)| names.is_empty());
     let document = |Node { root, deployer, .. }: &Node| {
         let place = deployer.place.as_ref()?;
         Some((*root, deployer.site.name.clone(), deployer.name.clone(), place.source().name.clone(), place.start()))
     };
-    let is_built = |node: &&Node| is_live(node) && is_sound(node) && !node.build.manifests.is_empty();
+    let is_built = |node: &&Node| is_live(node) && !node.build.has_error() && !node.build.manifests.is_empty();
     let built = nodes.iter().filter(is_built).filter(|node| node.deployer.doubt.is_none());
     let parents: HashMap<_, _> = built.filter_map(|node| Some((document(node)?, node.parent))).collect();
     let has_rival = |node: &Node| document(node).and_then(|it| parents.get(&it)).is_some_and(|it| *it != node.parent);
-    (0..nodes.len()).filter(|position| !is_sound(&nodes[*position]) && has_rival(&nodes[*position])).collect()
+    (0..nodes.len()).filter(|position| nodes[*position].build.has_error() && has_rival(&nodes[*position])).collect()
 }
 
 /// Records why some objects of a deployer are unknown, and the files that they depend on.
