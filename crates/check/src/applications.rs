@@ -31,6 +31,7 @@ pub fn validate_applications(
         options,
         target: Target::Assumed,
         is_review: false,
+        is_thorough: false,
     };
     let renderings: Vec<_> = reviewed.iter().map(|(application, review)| rendering(application, review)).collect();
     let diagnostics = pipeline::diagnose_rendered(&Sandbox::start(&options.namespace, network)?, &job, &renderings);

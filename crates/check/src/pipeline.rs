@@ -39,6 +39,8 @@ pub(crate) struct Job<'a> {
     pub target: Target,
     /// Whether an update is merged as its deployer does, and has to be repeatable.
     pub is_review: bool,
+    /// Whether an object without a schema is checked for the faults that need none.
+    pub is_thorough: bool,
 }
 
 /// Returns the diagnostics of each object, followed by those of each object of the context.
@@ -63,6 +65,7 @@ pub(crate) fn diagnose_rendered(sandbox: &Sandbox, job: &Job, renderings: &[Rend
         options: job.options,
         target: job.target,
         is_review: job.is_review,
+        is_thorough: job.is_thorough,
         schemas,
         parameters,
         has_default_class: values.iter().copied().any(upgrade::is_default_class),
@@ -188,6 +191,7 @@ struct Run<'a> {
     options: &'a Options,
     target: Target,
     is_review: bool,
+    is_thorough: bool,
     schemas: JsonSchemas<'a>,
     /// The groups and kinds that policies use as parameters.
     parameters: HashSet<(&'a str, &'a str)>,
@@ -319,12 +323,9 @@ impl<'a> Run<'a> {
         }
         let explanation = unserved::explain(&catalogue, object, self.options.ignore_missing_schemas, self.target);
         let hint = (explanation.severity == Severity::Unchecked).then(|| self.schemas.misspelt_kind(object)).flatten();
-        let is_assumed = explanation.severity == Severity::Unchecked && self.is_review;
-        let of_metadata = is_assumed.then(|| unserved::metadata_faults(object)).into_iter().flatten();
-        Verdict {
-            diagnostics: [explanation].into_iter().chain(hint).chain(of_metadata).collect(),
-            ..Verdict::default()
-        }
+        let lacks_crd = explanation.severity == Severity::Unchecked || explanation.cause == Cause::MissingKind;
+        let faults = (lacks_crd && self.is_thorough).then(|| unserved::faults(object)).into_iter().flatten();
+        Verdict { diagnostics: [explanation].into_iter().chain(hint).chain(faults).collect(), ..Verdict::default() }
     }
 
     /// Sends an update if there is a usable previous version, and otherwise a create.

@@ -3,7 +3,7 @@
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::pipeline::Target;
-use crate::repository::deploying_tool;
+use crate::repository::{deploying_tool, understood};
 use apiserver::catalogue::{Catalogue, Resource};
 use kinds::internal::other_versions;
 use object::field::{FieldError, Path};
@@ -82,9 +82,28 @@ pub(crate) fn explain(
     }
 }
 
+/// Returns the warning for a change to an object, if one of its diagnostics is about a missing schema.
+pub(crate) fn of_change(diagnostics: &[Diagnostic]) -> Option<Diagnostic> {
+    let remedy = diagnostics.iter().find_map(|diagnostic| match (diagnostic.cause, diagnostic.severity) {
+        (Cause::ApiOfOtherVersion, _) => Some("only other Kubernetes versions have its API; pass --kubernetes-version"),
+        (Cause::MissingKind, _) | (_, Severity::Unchecked) => {
+            Some("a CRD is missing; pass --schemas with the CRD or a catalog")
+        }
+        _ => None,
+    })?;
+    let message =
+        format!("the change was not validated, because {remedy}, or allow this with --ignore-missing-schemas");
+    Some(Diagnostic::new(Severity::Warning, "", message).caused_by(Cause::UncheckedChange))
+}
+
+/// Returns the faults of an object without a schema that every version of its CRD would report.
+pub(crate) fn faults(object: &Value) -> Vec<Diagnostic> {
+    [metadata_faults(object), understood::rejections(object)].concat()
+}
+
 /// Reports each part of the metadata that no CRD allows. That is an error only for a deployer, because another kind may be
 /// of an aggregated API, which has its own rules.
-pub(crate) fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
+fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
     let Some(mut metadata) = object.metadata().filter(|_| !object.name().is_empty()).cloned() else {
         return Vec::new();
     };

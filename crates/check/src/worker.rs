@@ -60,11 +60,14 @@ pub enum WorkerError {
 }
 
 /// Encodes the request for a worker.
-pub(crate) fn request(Job { objects, context, old, templates, options, network, is_review, .. }: &Job) -> String {
+pub(crate) fn request(
+    Job { objects, context, old, templates, options, network, is_review, is_thorough, .. }: &Job,
+) -> String {
     let header = Value::Object(map! {
         "namespace" => options.namespace.as_str(),
         "ignoreMissingSchemas" => options.ignore_missing_schemas,
         "review" => *is_review,
+        "thorough" => *is_thorough,
         "clusterIPs" => network.service_cluster_ip_range.clone(),
         "nodePorts" => network.service_node_port_range.clone(),
         "templates" => templates.to_vec(),
@@ -116,8 +119,19 @@ pub fn serve(mut input: impl Read, mut output: impl Write) -> Result<(), WorkerE
     let network =
         &Network { service_cluster_ip_range: range("clusterIPs"), service_node_port_range: range("nodePorts") };
     let is_review = header.get("review") == Some(&Value::Bool(true));
+    let is_thorough = header.get("thorough") == Some(&Value::Bool(true));
     let target = Target::Requested;
-    let job = Job { network, objects, context, old, templates: &templates, options: &options, target, is_review };
+    let job = Job {
+        network,
+        objects,
+        context,
+        old,
+        templates: &templates,
+        options: &options,
+        target,
+        is_review,
+        is_thorough,
+    };
     let reply: String = pipeline::diagnose(&job)?.iter().map(line).collect();
     output.write_all(reply.as_bytes())?;
     Ok(output.flush()?)

@@ -4,15 +4,16 @@
 
 mod patch;
 
-use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::origin::{Origin, follow};
 use crate::input::{path, type_of};
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Entry, Method, Opaque, Retained, Tool, is_rbac};
+use crate::repository::calls;
 use crate::repository::fields::{given, is_true, list};
-use crate::repository::{calls, understood};
 use crate::settings::{FieldValidation, Settings};
+use crate::unserved;
+use crate::{baseline, field};
 use object::Value;
 use runtime::internal::Semantics;
 
@@ -83,14 +84,20 @@ pub(crate) struct Judgement {
     pub reason: Option<&'static str>,
     /// Whether it is an error only because the object is new or edited.
     pub needs_change: bool,
+    /// Whether the lack of its schema can fail the check.
+    pub needs_schema: bool,
 }
 
 impl Judgement {
+    pub fn new(severity: Severity, reason: Option<&'static str>) -> Self {
+        Judgement { severity, reason, needs_change: false, needs_schema: severity == Severity::Unchecked }
+    }
+
     /// Lowers an error to a warning if there is a doubt.
     pub fn of(severity: Severity, doubt: Option<Doubt>) -> Self {
         match doubt.filter(|_| matches!(severity, Severity::Error | Severity::Unreadable)) {
-            Some(doubt) => Judgement { severity: Severity::Warning, reason: Some(doubt.reason()), needs_change: false },
-            None => Judgement { severity, reason: None, needs_change: false },
+            Some(doubt) => Judgement::new(Severity::Warning, Some(doubt.reason())),
+            None => Judgement::new(severity, None),
         }
     }
 
@@ -117,43 +124,53 @@ pub(crate) struct Facts<'a> {
     pub is_changed: bool,
     /// Its previous version.
     pub previous: Option<&'a Entry<'a>>,
+    /// In a review, the judged diagnostics of that version.
+    pub before: Option<&'a [(Diagnostic, Judgement)]>,
+    /// Whether the change affects the objects that it renders as an Application.
+    pub is_rendered_differently: bool,
     /// All entries of the previous revision.
     pub old: &'a [Entry<'a>],
 }
 
-/// Returns the judgement of a diagnostic, or `None` if the user has hidden it.
+/// Returns the judgement of a diagnostic, or `None` if it does not apply or the user has hidden it.
+///
+/// A review excuses the findings that the object had before. An old rejection or a missing schema can hide the faults of
+/// an edit, so an edited object is not fully excused.
 pub(crate) fn judge(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
     let judgement = apply_rules(diagnostic, facts)?;
     let needs_change = facts.is_changed
         && judgement.severity == Severity::Error
         && apply_rules(diagnostic, &Facts { is_changed: false, ..*facts }) != Some(judgement);
-    Some(Judgement { needs_change, ..judgement })
-}
-
-/// Returns the warning of a review about an added or edited object that was not validated for lack of a schema.
-pub(crate) fn unchecked_change(judged: &[(Diagnostic, Judgement)], facts: &Facts) -> Option<(Diagnostic, Judgement)> {
-    let Facts { entry, settings, is_changed, previous, .. } = *facts;
-    // A leftover also lacks a previous version if the change has only stopped deploying it.
-    let is_reviewed = settings.reviews && is_changed && (previous.is_some() || !entry.deployer.is_unused());
-    if !is_reviewed || settings.options.ignore_missing_schemas {
-        return None;
+    let judgement = Judgement { needs_change, ..judgement };
+    let Some(before) = facts.before else { return Some(judgement) };
+    if diagnostic.cause.needs_update() {
+        return facts.is_changed.then_some(judgement);
     }
-    let (unchecked, _) = judged.iter().find(|(_, judgement)| judgement.severity == Severity::Unchecked)?;
-    let remedy = match unchecked.cause {
-        Cause::ApiOfOtherVersion => "only other Kubernetes versions have its API; pass --kubernetes-version",
-        _ => "a CRD is missing; pass --schemas with the CRD or a catalog",
-    };
-    let message =
-        format!("the change was not validated, because {remedy}, or allow this with --ignore-missing-schemas");
-    let warning = Diagnostic::new(Severity::Warning, "", message).caused_by(Cause::UncheckedChange);
-    Some((warning, Judgement::of(Severity::Warning, None)))
+    let is_old = before.iter().any(|(old, known)| {
+        // The previous revision is judged as if each object were edited.
+        let severity = if !facts.is_changed && known.needs_change { Severity::Warning } else { known.severity };
+        old == diagnostic && judgement.severity.at_most(severity) == judgement.severity
+    });
+    let is_edited = facts.is_changed || facts.is_rendered_differently;
+    let may_hide = is_edited && !needs_change;
+    let excuse = |severity| Judgement { severity, reason: Some(baseline::REASON), ..judgement };
+    Some(match judgement.severity {
+        _ if !is_old => judgement,
+        Severity::Error | Severity::Unchecked if may_hide && facts.settings.require_coverage => judgement,
+        Severity::Error if may_hide => excuse(Severity::Warning),
+        // The edit itself is not applied.
+        Severity::Warning if is_edited && diagnostic.cause == Cause::FailedMerge => judgement,
+        Severity::Error | Severity::Warning => excuse(Severity::Note),
+        Severity::Unchecked => Judgement { needs_schema: false, ..judgement },
+        Severity::Unreadable | Severity::Note => judgement,
+    })
 }
 
 /// The first rule that applies decides.
 fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
     let Facts { entry: Entry { manifest, deployer, .. }, settings, .. } = *facts;
     let is_current = settings.semantics >= Semantics::V0_5;
-    let with = |severity, reason| Some(Judgement { severity, reason, needs_change: false });
+    let with = |severity, reason| Some(Judgement::new(severity, reason));
     let severity = match (diagnostic.cause, settings.validation) {
         (cause, Some(FieldValidation::Ignore)) if cause.is_unknown_field() => return None,
         (cause, Some(FieldValidation::Strict)) if cause.is_unknown_field() => Severity::Error,
@@ -187,6 +204,7 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
         (_, Cause::UnknownUpdate) if settings.reviews => {
             with(Severity::Warning, Some("the update may be rejected unless the value stays the same"))
         }
+        (_, Cause::UncheckedChange) if !facts.is_unchecked_change() => None,
         (_, Cause::NoStandIn) if settings.is_thorough() => with(Severity::Warning, None),
         // A manifest must use the name that the finalizer's controller has chosen.
         (_, Cause::FinalizerName) if settings.is_thorough() => with(Severity::Note, None),
@@ -223,6 +241,18 @@ impl Facts<'_> {
         self.old.iter().filter(is_alike).any(|old| !old.deployer.is_unreached() && old.manifest.field(field).is_some())
     }
 
+    /// Returns whether a reviewed change adds or edits the object, although it is not validated for lack of a schema.
+    fn is_unchecked_change(&self) -> bool {
+        let others = self.diagnostics.iter().filter(|other| other.cause != Cause::UncheckedChange);
+        let mut judged = others.filter_map(|other| apply_rules(other, self));
+        self.settings.reviews
+            && self.is_changed
+            // A leftover also lacks a previous version if the change has only stopped deploying it.
+            && (self.previous.is_some() || !self.entry.deployer.is_unused())
+            && !self.settings.options.ignore_missing_schemas
+            && judged.any(|judgement| judgement.severity == Severity::Unchecked)
+    }
+
     /// Returns whether a cluster may already run the object, and so refute a default. Nothing speaks for a new value.
     fn may_refute(&self) -> bool {
         self.entry.deployer.site.is_cluster && !self.is_changed
@@ -243,7 +273,7 @@ impl Facts<'_> {
         let borrowed = self.has_borrowed_crd.then_some(Doubt::BorrowedCrd);
         let doubt = may_differ_from_catalog.then_some(Doubt::CatalogVersion).or(borrowed)?;
         let is_in_every_version = self.settings.is_thorough()
-            && understood::rejections(&self.entry.manifest.value).iter().any(|it| it.field == error.field);
+            && unserved::faults(&self.entry.manifest.value).iter().any(|it| it.field == error.field);
         (!is_in_every_version).then_some(doubt)
     }
 

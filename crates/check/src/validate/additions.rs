@@ -57,7 +57,7 @@ impl Check<'_> {
             let (sent, sent_pairs): (Vec<_>, Vec<_>) =
                 positions.iter().map(|at| (new.entries[*at], pairs[*at])).unzip();
             let responses = self.send(&sent, &stored, &sent_pairs, pairing, &Edits::default(), runner)?;
-            let judgement = Judgement { severity: Severity::Warning, reason: Some(reason), needs_change: false };
+            let judgement = Judgement::new(Severity::Warning, Some(reason));
             let updates = positions.into_iter().zip(responses.entries).filter(|(at, _)| pairs[*at].is_some());
             for (position, (mut all, _)) in updates {
                 let was_accepted = judged[position].iter().all(|(it, _)| it.severity != Severity::Error);

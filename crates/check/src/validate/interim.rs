@@ -101,7 +101,9 @@ impl Check<'_> {
         let renderings = &Renderings::new(old, new, pairing, namespace);
         let review = Review { old, new, pairing, updates: responses.updates(), renderings, ..*whole };
         let change = Change { old, pairing, deleted: &[], orphaned: &[] };
-        let mut judged = self.judge(Revision { entries, ..new }, responses, Some(change));
+        let revision = Revision { entries, ..new };
+        let diagnosed = self.diagnose(revision, responses, Some(change));
+        let mut judged = self.judge(revision, &diagnosed, Some(change), &[], &Renderings::default());
         for (position, (diagnostics, entry)) in judged.iter_mut().zip(entries).enumerate() {
             if change.previous(position).is_some_and(|before| before.manifest.value == entry.manifest.value) {
                 diagnostics.clear();

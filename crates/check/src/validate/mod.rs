@@ -17,14 +17,13 @@ use crate::inventory::{
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::repository::understood;
 use crate::review::{self, Change, Edits, Effects, Renderings, Review, UpdateResult};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::versions::Report;
-use crate::{baseline, parallel, references, unknown};
+use crate::{baseline, parallel, references, unknown, unserved};
 use alternatives::{Alternative, Reviewed, Variation};
 use object::Value;
 use object::internal::version::{self, Version};
@@ -73,6 +72,9 @@ pub fn run(current: &Inventory, previous: Option<&Inventory>, settings: &Setting
 /// Sends a job to a server, and returns the diagnostics of its objects and of its context.
 pub(crate) type Runner<'a, E> = dyn Fn(&Job) -> Result<Vec<Vec<Diagnostic>>, E> + Sync + 'a;
 
+/// The diagnostics of one entry, and whether its CRD is borrowed.
+type Diagnosed = (Vec<Diagnostic>, bool);
+
 /// The diagnostics of one entry, with their judgements.
 pub(crate) type Judged = Vec<(Diagnostic, Judgement)>;
 
@@ -111,8 +113,7 @@ pub(crate) struct Check<'a> {
 
 /// The responses of all servers.
 struct Responses {
-    /// The diagnostics of each entry, and whether its CRD is borrowed.
-    entries: Vec<(Vec<Diagnostic>, bool)>,
+    entries: Vec<Diagnosed>,
     /// The findings about the objects of the schema locations.
     sources: Vec<Finding>,
 }
@@ -200,18 +201,17 @@ impl<'a> Check<'a> {
         effects.take_uncompared(&mut findings, settings);
         let (deleted, orphaned) = (&effects.deleted, &effects.orphaned);
         let change = self.previous.map(|_| references::Change { old, pairing: &pairing, deleted, orphaned });
-        let mut judged = self.judge(new, responses, change);
-
-        let mut old_unchecked = HashSet::new();
+        let diagnosed = self.diagnose(new, responses, change);
+        let mut before = Vec::new();
+        if self.previous.is_some() && settings.reviews && diagnosed.iter().any(|(found, _)| !found.is_empty()) {
+            // The deployers keep applying the previous revision to itself.
+            let unchanged: Vec<_> = (0..old_entries.len()).map(Some).collect();
+            let responses =
+                self.send(old_entries, old_entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
+            before = self.judge(old, &self.diagnose(old, responses, None), None, &[], renderings);
+        }
+        let mut judged = self.judge(new, &diagnosed, change, &before, renderings);
         if let Some(previous) = self.previous {
-            if settings.reviews && judged.iter().any(|diagnostics| !diagnostics.is_empty()) {
-                // The deployers keep applying the previous revision to itself.
-                let unchanged: Vec<_> = (0..old_entries.len()).map(Some).collect();
-                let responses =
-                    self.send(old_entries, old_entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
-                old_unchecked =
-                    baseline::excuse_objects(&mut judged, &self.judge(old, responses, None), &review, &pairing);
-            }
             if settings.reviews {
                 self.review_additions([old, new], &pairing, &mut judged, runner)?;
             }
@@ -230,7 +230,7 @@ impl<'a> Check<'a> {
             unused.map(|it| Finding::in_file(Severity::Warning, "--accept", 0, format!("no change is named {it}"))),
         );
 
-        let failing = self.failing(entries, &judged, &old_unchecked);
+        let failing = self.failing(entries, &judged);
         let old_keys = pairing.previous.iter().map(|position| {
             position.is_some_and(|it| settings.reviews && old_entries[it].manifest.has_duplicate_keys())
         });
@@ -360,6 +360,7 @@ impl<'a> Check<'a> {
                 network: &settings.network,
                 target: if settings.versions.is_empty() { Target::Assumed } else { Target::Requested },
                 is_review: settings.reviews,
+                is_thorough: settings.is_thorough(),
             };
             let mut diagnostics = runner(&job)?;
             if settings.is_thorough() {
@@ -410,58 +411,78 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Adds the diagnostics that do not come from a server, and judges all of them.
-    fn judge(&self, revision: Revision, mut responses: Responses, change: Option<references::Change>) -> Vec<Judged> {
-        let Revision { entries, deployers } = revision;
+    /// Adds the diagnostics that do not come from a server.
+    fn diagnose(&self, revision: Revision, responses: Responses, change: Option<references::Change>) -> Vec<Diagnosed> {
+        let mut diagnosed = responses.entries;
         for (position, diagnostic) in references::check(revision, change, self.settings) {
-            responses.entries[position].0.push(diagnostic);
+            diagnosed[position].0.push(diagnostic);
         }
-        let objects = entries.iter().map(|entry| entry.manifest).chain(&self.sources.manifests).map(|it| &it.value);
-        let policies = Vec::from_iter(objects.clone().filter(|it| type_of(it).2 == "ValidatingAdmissionPolicy"));
+        let objects = self.with_schemas(revision);
         let namespaced: HashSet<_> = objects.filter_map(|crd| defined_in_scope(crd, "Namespaced")).collect();
+        for (entry, (diagnostics, _)) in revision.entries.iter().zip(&mut diagnosed) {
+            diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
+            diagnostics.extend(requests::missing_namespace(entry, &namespaced));
+            diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
+            diagnostics.extend(unserved::of_change(diagnostics));
+        }
+        diagnosed
+    }
+
+    /// Returns the objects of a revision, followed by those of the schema locations.
+    fn with_schemas<'r>(&'r self, revision: Revision<'r>) -> impl Iterator<Item = &'r Value> {
+        revision.entries.iter().map(|entry| entry.manifest).chain(&self.sources.manifests).map(|it| &it.value)
+    }
+
+    /// Judges the diagnostics of each entry. `before` has the judgements that can excuse them, by previous entry.
+    fn judge(
+        &self,
+        revision: Revision,
+        diagnosed: &[Diagnosed],
+        change: Option<references::Change>,
+        before: &[Judged],
+        renderings: &Renderings,
+    ) -> Vec<Judged> {
+        let Revision { entries, deployers } = revision;
+        let policies =
+            Vec::from_iter(self.with_schemas(revision).filter(|it| type_of(it).2 == "ValidatingAdmissionPolicy"));
         let has_all_crds = deployers.iter().all(|it| it.extent == Extent::Whole && it.tool == Tool::User)
             && !entries.iter().any(|entry| entry.manifest.is_of_release);
         let mut judged = Vec::with_capacity(entries.len());
-        for (position, (mut diagnostics, has_borrowed_crd)) in responses.entries.into_iter().enumerate() {
+        for (position, (diagnostics, has_borrowed_crd)) in diagnosed.iter().enumerate() {
             let entry = entries[position];
-            diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
-            let lacks_crd = |it: &Diagnostic| it.severity == Severity::Unchecked || it.cause == Cause::MissingKind;
-            if self.settings.is_thorough() && diagnostics.iter().any(lacks_crd) {
-                diagnostics.extend(understood::rejections(&entry.manifest.value));
-            }
-            diagnostics.extend(requests::missing_namespace(&entry, &namespaced));
-            diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
             let previous = change.and_then(|change| change.previous(position));
+            let before = change.and_then(|change| before.get(change.pairing.previous[position]?));
             let facts = Facts {
                 entry,
                 revision,
                 settings: self.settings,
-                diagnostics: &diagnostics,
+                diagnostics,
                 policies: &policies,
-                has_borrowed_crd,
+                has_borrowed_crd: *has_borrowed_crd,
                 has_all_crds,
                 is_changed: self.previous.is_some()
                     && previous.is_none_or(|old| old.manifest.value != entry.manifest.value),
                 previous,
+                before: before.map(Vec::as_slice),
+                is_rendered_differently: before.is_some() && renderings.is_affected(&entry),
                 old: change.map_or(&[], |change| change.old.entries),
             };
-            let mut found =
-                Judged::from_iter(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))));
-            found.extend(proof::unchecked_change(&found, &facts));
-            judged.push(found);
+            judged.push(diagnostics.iter().filter_map(|it| Some((it.clone(), proof::judge(it, &facts)?))).collect());
         }
         judged
     }
 
-    /// Returns the severities that fail the check. `excused` are the entries that had no schema before the change either.
-    fn failing(&self, entries: &[Entry], judged: &[Judged], excused: &HashSet<usize>) -> Vec<Severity> {
+    /// Returns the severities that fail the check.
+    fn failing(&self, entries: &[Entry], judged: &[Judged]) -> Vec<Severity> {
         let Settings { options, require_coverage, .. } = self.settings;
         let is_unchecked =
             |position: &usize| judged[*position].iter().any(|(_, it)| it.severity == Severity::Unchecked);
         let mut unchecked = (0..entries.len()).filter(is_unchecked).peekable();
         // `--strict` alone needs no schemas for what the charts of releases render.
-        let is_excused =
-            |position| excused.contains(&position) || !require_coverage && entries[position].manifest.is_of_release;
+        let is_excused = |position: usize| {
+            !judged[position].iter().any(|(_, it)| it.needs_schema)
+                || !require_coverage && entries[position].manifest.is_of_release
+        };
         let are_excused = unchecked.peek().is_some() && unchecked.all(is_excused);
         let needs_schemas = (*require_coverage || options.strict) && !options.ignore_missing_schemas && !are_excused;
         let mut failing = vec![Severity::Unreadable, Severity::Error];

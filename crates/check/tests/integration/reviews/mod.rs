@@ -109,17 +109,12 @@ fn compare_without(kinds: &[&str], old: &Path, new: &Path) -> String {
     compare_sources([old, new].map(|root| Sources { skip_kinds: skip_kinds(), ..sources(root) }))
 }
 
-/// Leaves out the warnings about changes without a CRD, which would satisfy any test that expects some warning.
+/// Allows changes without a CRD, whose warnings would satisfy any test that expects some warning.
 fn compare_sources([old, new]: [Sources; 2]) -> String {
     let old = read_repository(&old);
     let new = read_current(&new, Some(&old));
-    let json = run(&new, Some(&old), &Settings { reviews: true, ..Settings::default() }).unwrap().json(&new.coverage);
-    let mut report = object::json::parse(json.as_bytes()).unwrap();
-    let mut findings = report.get("findings").unwrap().as_array().unwrap().to_vec();
-    findings
-        .retain(|finding| !finding.str_at(&["message"]).unwrap().contains("not validated, because a CRD is missing"));
-    report.set_at(&["findings"], findings.into());
-    object::json::to_string(&report)
+    let options = check::Options { ignore_missing_schemas: true, ..Default::default() };
+    run(&new, Some(&old), &Settings { reviews: true, options, ..Settings::default() }).unwrap().json(&new.coverage)
 }
 
 fn sources(root: &Path) -> Sources {
