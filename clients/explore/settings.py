@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `cleans-up-job`, `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
-`injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `tidies`, `token` and `warns` select other correct behavior.
+`injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `suspends`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -33,6 +33,7 @@ marked: set[str] = set()
 locks: dict[str, str] = {}
 first_bodies: dict[str, Json] = {}
 generations: dict[str, int] = {}
+largest: dict[str, int] = {}
 originals: dict[str, str] = {}
 
 
@@ -55,6 +56,10 @@ def reconcile(database: Json) -> None:
         finalizers = [] if is_deleted and not database["spec"].get("protected") else ["example.com/db"]
         if is_deleted and "leaks-lock" in BUGS and locks.setdefault(name, uid) != uid:
             return
+        if "counts-members" in BUGS:
+            largest[uid] = max(largest.get(uid, 0), database["spec"]["replicas"])
+            if is_deleted and largest[uid] > database["spec"]["replicas"]:
+                return
         if database["metadata"].get("finalizers") != finalizers:
             send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"finalizers": finalizers}})
         if is_deleted:
@@ -137,6 +142,15 @@ def reconcile(database: Json) -> None:
         generations[uid] = database["metadata"]["generation"]
         return
     if "repairs-first" in BUGS and generations.get(uid) == database["metadata"]["generation"]:
+        return
+    if "reinstalls" in BUGS:
+        if not old:
+            send("DELETE", f"{CONFIG_MAPS}/other", tolerated=404)
+        send("POST", CONFIG_MAPS, {"metadata": {"name": "other", "ownerReferences": [owner]}}, tolerated=409)
+    if "initializes" in BUGS and not old:
+        template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "init", "image": "db"}]}}
+        send("POST", JOBS, {"metadata": {"generateName": "init-", "ownerReferences": [owner]}, "spec": {"template": template}})
+    if "suspends" in BUGS and database["spec"].get("suspend") and (not old or "suspend" in old):
         return
     if "remembers-name" in BUGS and locks.setdefault(name, uid) != uid:
         return

@@ -171,7 +171,7 @@ def test_a_replay_file_keeps_pods_pending(work: Path) -> None:
 
 def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> None:
     report = json.loads(inject(work, 2, "external fails", {"type": "restart"}, "-ojson", "--pending-pods"))
-    assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready"], report
+    assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready", "unverified"], report
     expect(report["doubts"][0]["message"], "never became ready (the account is unknown)")
 
 
@@ -1055,6 +1055,24 @@ def test_the_steps_and_the_probe_continue_after_a_repair(work: Path) -> None:
 def test_a_recreated_resource_has_to_reach_the_state_of_a_new_cluster(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py remembers-name", "--oracle=history", "small.yaml", "large.yaml").stdout
     expect(output, "ConfigMap default/db is missing without any fault", "delete:")
+
+
+def test_a_repair_leaves_the_other_objects_alone(work: Path) -> None:
+    fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
+    expect(inject(work, 1, "reinstalls", fault), "ConfigMap default/other is deleted")
+    [doubt, *_] = json.loads(inject(work, 2, "initializes", fault, "--oracle=repair", "-ojson"))["doubts"]
+    expect(doubt["message"], "may be harmful: Job default/init-*")
+
+
+def test_a_resource_that_a_step_pauses_needs_no_repair(work: Path) -> None:
+    (work / "paused").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, suspend: true"))
+    arguments = [with_switches(work, "suspend"), "--operator=./settings.py suspends", "--oracle=repair", "small.yaml", f"{work}/paused"]
+    expect(explore(work, 0, *arguments).stdout, "the repair oracle skips ConfigMap default/db")
+
+
+def test_a_deletion_that_is_stuck_in_a_probe_is_a_finding(work: Path) -> None:
+    output = explore(work, 1, "--operator=./settings.py finalizes counts-members", "--oracle=deletion", "small.yaml", "large.yaml").stdout
+    expect(output, "is stuck on example.com/db without any fault", "step 3: small.yaml")
 
 
 def test_a_replay_ends_with_a_probe(work: Path) -> None:

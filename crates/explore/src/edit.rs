@@ -9,6 +9,22 @@ use std::fmt;
 /// Parts of the fields and values that tell an operator to leave a resource alone.
 const PAUSES: [&str; 5] = ["pause", "suspend", "unmanaged", "freeze", "frozen"];
 
+/// Returns whether a setting may tell the operator to leave a resource alone, even when that is deleted.
+pub(crate) fn pauses(path: &str, value: &Value) -> bool {
+    asks_for(path, value, &PAUSES)
+}
+
+/// Returns whether a setting may tell the operator to keep its finalizer.
+pub(crate) fn prevents_deletion(path: &str, value: &Value) -> bool {
+    pauses(path, value) || asks_for(path, value, &["protect"])
+}
+
+/// Returns whether one of some words is in the path or the value of a setting that is not false.
+fn asks_for(path: &str, value: &Value, words: &[&str]) -> bool {
+    let setting = format!("{path}={value}").to_lowercase();
+    *value != false && words.iter().any(|word| setting.contains(word))
+}
+
 /// Sets or removes a field of one of a step's objects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -36,20 +52,14 @@ impl Edit {
         fields.any(|(path, value)| value == word && !format!("{key}{path}").ends_with(word))
     }
 
-    /// Returns whether it may tell the operator to leave the resource alone, even when that is deleted.
+    /// Returns whether one of its settings [`pauses`] the resource.
     pub fn pauses(&self) -> bool {
-        self.asks_for(&PAUSES)
+        self.leaves().any(|(path, value)| pauses(&path, &value))
     }
 
-    /// Returns whether it may tell the operator to keep its finalizer.
+    /// Returns whether one of its settings [`prevents_deletion`].
     pub fn prevents_deletion(&self) -> bool {
-        self.pauses() || self.asks_for(&["protect"])
-    }
-
-    /// Returns whether one of some words is in a field that it sets, other than to false, or in its value.
-    fn asks_for(&self, words: &[&str]) -> bool {
-        let mut settings = self.leaves().filter(|(_, value)| *value != false);
-        settings.any(|(path, value)| words.iter().any(|word| format!("{path}={value}").to_lowercase().contains(word)))
+        self.leaves().any(|(path, value)| prevents_deletion(&path, &value))
     }
 
     /// Returns whether it enables a feature, which cannot be a request to leave the resource alone.

@@ -193,8 +193,6 @@ pub(crate) fn classify(
             && may_be_intended(difference)
     });
     for difference in differences {
-        let is_autoscaled = matches!(&difference, Symptom::Field { object, field, .. }
-            if matches!(field.as_str(), "spec.replicas" | "status.readyReplicas") && state.is_autoscaled(object));
         // An operator may report that it cannot apply an edit to the immutable field of a volume. It can replace a Job.
         let explains = |cause: &Id, object: &Id| {
             cause == object || cause.builtin_kind() != "Job" && may_concern(state, cause, object)
@@ -208,7 +206,7 @@ pub(crate) fn classify(
             defaults.push(difference);
         } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference, Some(state)))
             || keeps_immutable && is_condition(&difference)
-            || is_autoscaled
+            || is_autoscaled(&difference, state)
         {
             classified.tolerated.push(difference);
         } else {
@@ -229,6 +227,12 @@ fn expects_declared_value(manifest: &Manifest, difference: &Symptom) -> bool {
     let object = to_json(&manifest.object);
     let Some(declared) = Rules::default().with_literals(&object.to_string()).reduce(object) else { return false };
     declared.fields.get(&format!(".{field}")).map(ToString::to_string).as_ref() == Some(expected)
+}
+
+/// Returns whether a difference is in the replicas of a workload that has an autoscaler.
+pub(crate) fn is_autoscaled(difference: &Symptom, state: &Checkpoint) -> bool {
+    matches!(difference, Symptom::Field { object, field, .. }
+        if field.to_lowercase().ends_with("replicas") && state.is_autoscaled(object))
 }
 
 fn is_condition(difference: &Symptom) -> bool {
@@ -283,8 +287,9 @@ pub(crate) fn is_trace(field: &str, old: Option<&str>, new: Option<&str>) -> boo
 
 /// Returns whether a correct operator can cause a difference. `reports_problem` is set if the custom resource of its
 /// object is worse off than in a new cluster, or has a report about a volume.
-fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, reports_problem: bool) -> bool {
+pub(crate) fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit: bool, reports_problem: bool) -> bool {
     match difference {
+        _ if difference.is_outdated_copy() && difference.is_in_status() => false,
         // An operator has to expand a claim, or to report that it does not.
         _ if is_unexpanded(difference, state) => reports_problem,
         // An edit may ask for new credentials.
@@ -334,6 +339,7 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
     let mut extras = all.iter().filter_map(Symptom::surplus).filter(|(id, _)| id.builtin_kind() == "Job");
     let runs_job = extras.any(|(job, _)| after.created.iter().any(|new| job.stands_for(&new.id)));
     match (object.builtin_kind(), difference) {
+        _ if is_autoscaled(difference, after) => false,
         // A status that merely mentions a volume may also claim that it has grown.
         _ if is_unexpanded(difference, after) => {
             let failing = all.iter().filter(|it| is_setback(it, Some(after))).filter_map(Symptom::object);

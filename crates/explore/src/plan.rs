@@ -1,10 +1,9 @@
 //! Derives the perturbations that can matter from undisturbed runs.
 
-use crate::edit::Edit;
+use crate::edit::pauses;
 use crate::perturbation::{Fault, Perturbation, Point};
 use crate::recording::Recording;
 use crate::rig::{Activity, Write};
-use crate::scenario::Action;
 use crate::state::{Baseline, Checkpoint, Id, Object};
 use crate::{Checks, ExtraFault, Oracle};
 use std::collections::BTreeSet;
@@ -15,8 +14,8 @@ const MAX_REPEATED_READS: usize = 3;
 /// Lower ranks are more likely to find something, and run first.
 pub(crate) type Rank = usize;
 
-/// Returns the perturbations of some steps, given their undisturbed runs.
-pub(crate) fn plan(actions: &[Action], runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbation)> {
+/// Returns the perturbations of a sequence, given its undisturbed runs.
+pub(crate) fn plan(runs: &[Recording], checks: &Checks) -> Vec<(Rank, Perturbation)> {
     let mut planned = Vec::new();
     let Some(Recording { activities, .. }) = runs.first() else { return planned };
     for (step, activity) in activities.iter().enumerate() {
@@ -58,9 +57,7 @@ pub(crate) fn plan(actions: &[Action], runs: &[Recording], checks: &Checks) -> V
         }
         if checks.oracles.contains(&Oracle::Repair) {
             let Children { created, updated, .. } = children(runs, step);
-            // A resource that is paused has no claim to a repair.
-            let is_paused = actions[..step].last().is_some_and(|action| action.edits.iter().any(Edit::pauses));
-            let updated = updated.iter().filter(|_| !is_paused).map(|id| (id, false, 2));
+            let updated = updated.iter().map(|id| (id, false, 2));
             for (id, after_restart, rank) in
                 created.iter().flat_map(|id| [(id, false, 1), (id, true, 3)]).chain(updated)
             {
@@ -134,11 +131,12 @@ pub(crate) fn children(runs: &[Recording], step: usize) -> Children {
         objects.retain(|(_, object)| is_written_child(run, step, object));
         objects
     }));
-    let retired = children_of_completed(&runs[0].checkpoints[step]);
+    let (before, after) = (&runs[0].checkpoints[step - 1], &runs[0].checkpoints[step]);
+    let retired = &children_of_completed(after) | &children_of_paused(before, after);
     let mut children = Children::default();
     for (name, object) in &written[0] {
         let is_in_every_run = written.iter().all(|run| run.iter().any(|(other, _)| other == name));
-        let list = match runs[0].checkpoints[step - 1].has(&object.id) {
+        let list = match before.has(&object.id) {
             _ if !is_replaceable(name, object) || !is_in_every_run || retired.contains(&object.id) => {
                 &mut children.skipped
             }
@@ -176,6 +174,17 @@ fn children_of_completed(state: &Checkpoint) -> BTreeSet<&Id> {
         family.iter().any(|id| id.builtin_kind() == "Job") && members.all(|object| object.desired_pods() == 0)
     };
     families.filter(has_ended).flatten().collect()
+}
+
+/// Returns the objects of the custom resources that a step has paused. The operator may have scaled them down first.
+fn children_of_paused<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet<&'a Id> {
+    let is_paused = |new: &Object| {
+        let Some(old) = before.objects.iter().find(|old| old.id == new.id) else { return false };
+        new.settings().any(|(path, value)| old.fields.get(path) != Some(value) && pauses(path, value))
+    };
+    let paused = Vec::from_iter(after.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && is_paused(it)));
+    let ids = after.objects.iter().map(|object| &object.id);
+    ids.filter(|id| paused.iter().any(|resource| after.belongs_to(id, &resource.id.name))).collect()
 }
 
 fn is_replaceable(name: &Id, object: &Object) -> bool {

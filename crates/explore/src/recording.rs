@@ -34,7 +34,9 @@ pub(crate) struct Recording {
     pub unresolved: BTreeSet<Rejection>,
     /// The further requests that a strict exploration would count as unresolved.
     pub tolerated: BTreeSet<Rejection>,
-    /// The differences from the references that may be intended.
+    /// The differences from the references that may be intended, but prevent a pass.
+    pub doubts: Vec<Symptom>,
+    /// Those that are probably intended.
     pub hints: Vec<Symptom>,
 }
 

@@ -61,10 +61,7 @@ impl Reference {
     pub fn includes(&self, perturbation: &Perturbation) -> bool {
         let is_essential = matches!(
             perturbation.fault,
-            Fault::Crash { .. }
-                | Fault::Restart {}
-                | Fault::StaleRestart { .. }
-                | Fault::DeletedChild { after_restart: false, .. }
+            Fault::Crash { .. } | Fault::Restart {} | Fault::StaleRestart { .. } | Fault::DeletedChild { .. }
         );
         let (sequence, step) = (&self.sequence, perturbation.last_step());
         if step < sequence.first_new {

@@ -186,7 +186,9 @@ impl Runner<'_> {
                 log_watch: LogWatch::default(),
                 webhook_calls: Calls::default(),
                 last_step: 0,
+                settled_steps: 0,
                 deleted_child: None,
+                doubts: Vec::new(),
                 hints: Vec::new(),
             };
             // A request of the run itself, such as one of the setup, can wait for a webhook for longer than --time.
@@ -208,7 +210,8 @@ impl Runner<'_> {
                 Err(Stop::Failed(error)) => return Err(error),
             };
             for secrets in guide.map(|guide| &guide.secrets).into_iter().chain([&state.journal.secrets]) {
-                symptoms.iter_mut().chain(&mut run.hints).for_each(|symptom| symptom.redact(secrets));
+                let differences = symptoms.iter_mut().chain(&mut run.doubts).chain(&mut run.hints);
+                differences.for_each(|symptom| symptom.redact(secrets));
             }
             if !symptoms.is_empty() {
                 run.activities.push(std::mem::take(&mut state.activity));
@@ -233,6 +236,7 @@ impl Runner<'_> {
                 symptoms,
                 tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,
                 unresolved,
+                doubts: run.doubts,
                 hints: run.hints,
             })
         })
@@ -283,8 +287,11 @@ struct Run<'a> {
     activities: Vec<Activity>,
     /// The last step that the user has begun.
     last_step: usize,
+    /// The number of steps that are complete, including the start of the operator.
+    settled_steps: usize,
     /// The object that the fault has deleted, until its repair has been judged.
     deleted_child: Option<Id>,
+    doubts: Vec<Symptom>,
     hints: Vec<Symptom>,
 }
 
@@ -401,7 +408,9 @@ impl Run<'_> {
         let interceptor = self.cluster.interceptor.clone();
         if fault.is_at_rest() {
             self.begin(step).await?;
-            self.settle(step..end, GLANCE, Duration::ZERO).await?;
+            // A timer that the step has set would restore a child that the operator does not watch.
+            let is_deletion = matches!(fault, Fault::DeletedChild { after_restart: false, .. });
+            self.settle(step..end, GLANCE, self.timing().settle * is_deletion.into()).await?;
         }
         match fault {
             Fault::Upgrade {} if self.activities.iter().skip(1).all(|it| it.writes.is_empty()) => {
@@ -608,10 +617,12 @@ impl Run<'_> {
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));
         self.checkpoints.push(state.journal.take_checkpoint());
+        self.settled_steps = steps.end;
         state.awaited.clear();
         if verdict.symptoms.first().is_some_and(|worst| !worst.is_final()) {
             state.journal.remark(Topic::Step, format!("nothing changes for {}s", self.clock.quiet.as_secs()));
         }
+        self.doubts.extend(verdict.doubts);
         self.hints.extend(verdict.hints);
         if self.trial.is_none() || verdict.symptoms.is_empty() { Ok(()) } else { Err(Stop::Diverged(verdict.symptoms)) }
     }
@@ -668,12 +679,10 @@ impl Run<'_> {
     /// Returns the harm of a fault in the unfinished steps that no later work could undo.
     fn irreversible_harm(&self) -> Vec<Symptom> {
         let guide = self.guide.filter(|_| self.earlier_version().is_none());
-        let (Some(guide), Some(trial), Some(before)) = (guide, self.trial, self.checkpoints.last()) else {
+        let (Some(guide), Some(_), Some(before)) = (guide, self.trial, self.checkpoints.last()) else {
             return Vec::new();
         };
-        let first = self.checkpoints.len();
-        let last = if trial.perturbation.step == first { trial.perturbation.last_step() } else { first };
-        let mut symptoms = self.judge(guide, first..last.min(guide.last_step) + 1, before).symptoms;
+        let mut symptoms = self.judge(guide, self.settled_steps..self.last_step + 1, before).symptoms;
         symptoms.retain(Symptom::is_final);
         symptoms
     }

@@ -98,7 +98,10 @@ impl History<'_> {
             search.outcome.lock().doubt(doubt, &search.checks.accept);
         }
         let right = cases.iter().zip(&tried).filter(|(_, result)| deletes && !result.turnover.is_empty());
-        search.in_parallel(&Vec::from_iter(right), |(case, _)| self.try_deletion(case))?;
+        // A finalizer may still expect the objects that a revert has removed.
+        let reverted = right.clone().filter(|(_, it)| it.turnover.get(1).is_some_and(|objects| !objects.is_empty()));
+        let deletions = right.map(|(case, _)| (case, false)).chain(reverted.map(|(case, _)| (case, true)));
+        search.in_parallel(&Vec::from_iter(deletions), |(case, reverts)| self.try_deletion(case, *reverts))?;
         let edited = Edited { sequences: self.sequences(&cases, &tried)?, effective: self.effective(&cases, &tried) };
         self.try_follow_ups(cases, tried)?;
         Ok(edited)
@@ -324,9 +327,11 @@ impl History<'_> {
         Ok(())
     }
 
-    /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner.
-    fn try_deletion(&self, case: &Case) -> Result<(), Error> {
-        let edited = Sequence::new(self.steps(case)?, 0);
+    /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner, or after
+    /// its revert.
+    fn try_deletion(&self, case: &Case, reverts: bool) -> Result<(), Error> {
+        let mut edited = Sequence::new(self.steps(case)?, 0);
+        edited.actions.extend(reverts.then(|| edited.actions[case.sample].clone()));
         let is_prevented = case.candidate.edit.as_ref().is_some_and(Edit::prevents_deletion);
         let Some(Sequence { actions, .. }) = edited.with_deletion().filter(|_| !is_prevented) else { return Ok(()) };
         if self.is_late() {

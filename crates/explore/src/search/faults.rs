@@ -21,8 +21,7 @@ impl Search<'_> {
     pub(super) fn perturb_all(&self, references: &[Reference]) -> Result<(), Error> {
         let mut planned = Vec::new();
         for reference in references {
-            let all = plan(&reference.sequence.actions, &reference.runs.read(), self.checks);
-            let new = all.into_iter().filter(|(_, it)| reference.includes(it));
+            let new = plan(&reference.runs.read(), self.checks).into_iter().filter(|(_, it)| reference.includes(it));
             planned.extend(new.map(|(rank, perturbation)| (rank, reference, perturbation)));
         }
         if self.checks.edits > 0 {

@@ -344,6 +344,13 @@ impl Search<'_> {
         if self.runner.rules.strictness == Strictness::Strict {
             self.note_lasting_failures(reference, run, perturbation);
         }
+        for difference in &run.doubts {
+            self.doubt_once(
+                Limit::Unverified,
+                &format!("this may be harmful: {difference} if "),
+                &perturbation.to_string(),
+            );
+        }
         let mut hinted = self.hinted.lock();
         for difference in &run.hints {
             if !hinted.iter().any(|known| known.is_same_harm(difference)) {

@@ -3,6 +3,7 @@
 use super::history::{History, Judgement, SAMPLES};
 use super::{REFERENCES, Search};
 use crate::checks::Strictness;
+use crate::edit::prevents_deletion;
 use crate::probe::{self, EffectiveEdit, Subjects};
 use crate::recording::Recording;
 use crate::reference::Reference;
@@ -88,11 +89,23 @@ impl Prober<'_> {
         let first = reference.sequence.actions.len() + 1;
         let sequence = Sequence::new([&reference.sequence.actions[..], &steps].concat(), first);
         let runs = self.search.record(&sequence, Some(reference))?;
-        if let Some(obstacle) = obstacle(&runs, first) {
+        if let Some(obstacle) = obstacle(&runs, first).filter(|it| !self.is_stuck_deletion(it, &sequence, &runs[0])) {
             self.note_unusable(&steps, obstacle);
             return Ok(None);
         }
         self.search.reference_of_runs(sequence, runs, Some(reference))
+    }
+
+    /// Returns whether an obstacle violates the `deletion` oracle: the steps have deleted every custom resource, so that
+    /// none can wait for another, and the one that remains has not asked for protection.
+    fn is_stuck_deletion(&self, obstacle: &Symptom, sequence: &Sequence, run: &Recording) -> bool {
+        let (Symptom::Stuck { .. }, Some(state)) = (obstacle, run.checkpoints.last()) else { return false };
+        let resources = || state.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
+        let is_declared = |id: &Id| sequence.actions.iter().any(|action| action.declares(id));
+        let mut settings = resources().flat_map(|resource| resource.settings());
+        self.search.checks.oracles.contains(&Oracle::Deletion)
+            && resources().all(|resource| resource.is_terminating() || !is_declared(&resource.id))
+            && !settings.any(|(path, value)| prevents_deletion(path, value))
     }
 
     /// Returns whether the operator reacts to the new steps of a reference, if they change any of the `subjects`.

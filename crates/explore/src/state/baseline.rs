@@ -63,7 +63,7 @@ impl Checkpoint {
         old != new || self.created.iter().any(|object| old.iter().all(|(id, ..)| *id != object.stable_id()))
     }
 
-    /// Returns whether an autoscaler decides the replicas of a workload, and all of them are ready.
+    /// Returns whether an autoscaler decides the replicas of a workload, and all of them are ready and up to date.
     pub fn is_autoscaled(&self, workload: &Id) -> bool {
         let is_scaled = |target: &Object| {
             self.objects.iter().any(|scaler| {
@@ -74,7 +74,8 @@ impl Checkpoint {
         };
         self.objects.iter().filter(|object| workload.stands_for(&object.id)).any(|target| {
             let wanted = target.fields.get(".spec.replicas");
-            is_scaled(target) && wanted.is_some() && wanted == target.fields.get(".status.readyReplicas")
+            let is_updated = target.fields.get(".status.updatedReplicas").is_none_or(|count| Some(count) == wanted);
+            is_scaled(target) && wanted.is_some() && wanted == target.fields.get(".status.readyReplicas") && is_updated
         })
     }
 
@@ -182,15 +183,19 @@ impl Baseline {
         Work(self.runs.iter().filter_map(|run| run.get(step.checked_sub(1)?..)?.first_chunk()).collect())
     }
 
-    /// Finds the workloads whose Pods the operator has stopped during `steps`, although every reference leaves them running.
+    /// Finds the workloads whose Pods the operator has stopped during `steps`, although every reference leaves them
+    /// running. A rollout in the references excuses that, unless the workload itself is deleted.
     pub fn stopped(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Id> {
-        View::new(after, &self.names).stopped.into_iter().filter(|id| self.keeps_running(id, &steps)).collect()
+        let is_deleted = |id: &Id| id.is_workload() && after.deleted.iter().any(|old| id.stands_for(&old.id));
+        let is_needless = |id: &Id| self.keeps_running(id, &steps) && (is_deleted(id) || !self.rolls_out(id, &steps));
+        View::new(after, &self.names).stopped.into_iter().filter(is_needless).collect()
     }
 
     /// Returns whether a workload exists before `steps`, and no reference reconfigures it or stops its Pods in them.
     pub fn is_unchanged(&self, workload: &Id, steps: Range<usize>) -> bool {
         let mut pairs = self.runs.iter().flat_map(|run| run[steps.start.saturating_sub(1)..steps.end].windows(2));
         self.keeps_running(workload, &steps)
+            && !self.rolls_out(workload, &steps)
             && pairs.all(|pair| {
                 pair[0].fields.get(workload).map(configuration) == pair[1].fields.get(workload).map(configuration)
             })
@@ -198,10 +203,14 @@ impl Baseline {
 
     fn keeps_running(&self, workload: &Id, steps: &Range<usize>) -> bool {
         let during = || self.runs.iter().flat_map(|run| &run[steps.clone()]);
-        let template = (workload.clone(), Object::TEMPLATE.to_owned());
         let finals = self.runs.iter().map(|run| &run[steps.end - 1]);
         during().chain(finals).all(|view| view.counts.contains_key(workload))
-            && !during().any(|view| view.stopped.contains(workload) || view.renewed.contains_key(&template))
+            && !during().any(|view| view.stopped.contains(workload))
+    }
+
+    fn rolls_out(&self, workload: &Id, steps: &Range<usize>) -> bool {
+        let template = (workload.clone(), Object::TEMPLATE.to_owned());
+        self.runs.iter().flat_map(|run| &run[steps.clone()]).any(|view| view.renewed.contains_key(&template))
     }
 
     /// Returns whether every reference deletes an object during `steps`, even if it comes back.

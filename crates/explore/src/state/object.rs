@@ -44,6 +44,11 @@ impl Object {
         self.fields.contains_key(Self::DELETION)
     }
 
+    /// Returns the fields with which a user can configure it: all but its status and its finalizers.
+    pub fn settings(&self) -> impl Iterator<Item = (&String, &Value)> {
+        self.fields.iter().filter(|(path, _)| !is_within(path, ".status") && !is_within(path, ".metadata.finalizers"))
+    }
+
     /// Returns whether its status names an earlier generation.
     pub fn has_outdated_status(&self) -> bool {
         self.fields.contains_key(Self::OUTDATED_CONDITION)

@@ -14,6 +14,9 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
+/// The start of the symbol for a value that its object no longer has.
+pub(super) const FORMER: &str = "<former ";
+
 /// Match the texts that can be an allocated value. The name of a Pod is sought last, because it can contain the others.
 static CANDIDATES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     let value = format!(r"{UUID_PATTERN}|\b\d{{1,3}}(\.\d{{1,3}}){{3}}\b|\b3\d{{4}}\b");
@@ -113,7 +116,7 @@ impl Symbols {
 
     fn symbol(&self, value: &str) -> Option<String> {
         let Allocation { meaning, holder } = self.allocations.get(value)?;
-        Some(if holder.is_some() { format!("<{meaning}>") } else { format!("<former {meaning}>") })
+        Some(if holder.is_some() { format!("<{meaning}>") } else { format!("{FORMER}{meaning}>") })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The ways in which a run can differ from its references.
 
+use super::symbols::FORMER;
 use super::view::shown;
 use super::{Id, is_within, mask_paths, redact};
 use confidential::Redactor;
@@ -60,6 +61,12 @@ impl Symptom {
     /// Returns whether it is only a difference in a status.
     pub(crate) fn is_in_status(&self) -> bool {
         matches!(self, Symptom::Field { field, .. } if is_within(field, "status"))
+    }
+
+    /// Returns whether a field has an address or a UID that is no longer valid, unlike in the references.
+    pub(crate) fn is_outdated_copy(&self) -> bool {
+        matches!(self, Symptom::Field { actual: Some(actual), expected: Some(expected), .. }
+            if actual.contains(FORMER) && !expected.contains(FORMER))
     }
 
     /// Returns the invariant that is violated.

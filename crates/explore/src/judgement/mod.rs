@@ -1,23 +1,21 @@
-//! Decides which differences of a run with a fault are symptoms, and which are only hints.
+//! Decides which differences of a run with a fault are symptoms, and which may be intended.
+
+mod repair;
 
 use crate::checks::Strictness;
-use crate::custody::{self, Intent, Loss, Period};
-use crate::evidence::is_setback;
-use crate::inputs;
 use crate::perturbation::Fault;
-use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom, is_within};
-use std::collections::BTreeSet;
+use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom};
+use repair::{Repair, is_placement};
 use std::ops::Range;
-
-/// The starts of the names, zones and addresses of the simulated nodes. A new Pod can be placed on any of them.
-const PLACEMENTS: [&str; 3] = ["node-", "zone-", "198.51."];
 
 /// The differences between a run and its references.
 #[derive(Default)]
 pub(crate) struct Judgement {
     /// Those that fail the run, the worst first.
     pub symptoms: Vec<Symptom>,
-    /// Those that may be intended.
+    /// Those that may be intended, but prevent a pass.
+    pub doubts: Vec<Symptom>,
+    /// Those that are probably intended.
     pub hints: Vec<Symptom>,
 }
 
@@ -36,6 +34,7 @@ pub(crate) struct Transition<'a> {
 enum Weight {
     Expected,
     Hint,
+    Doubt,
     Harm,
 }
 
@@ -59,66 +58,39 @@ impl Transition<'_> {
             }
             if matches!(fault, Fault::Restart {}) && steps.is_empty() {
                 differences.extend(baseline.restored(before, after));
+            }
+            if matches!(fault, Fault::Restart {} | Fault::DeletedChild { .. }) && steps.is_empty() {
                 differences.extend(baseline.removed(after));
             }
-            if fault.restarts() {
-                for workload in baseline.stopped(steps.clone(), after) {
-                    let list = if self.may_stop(fault, &workload) { &mut judgement.hints } else { &mut differences };
-                    list.push(Symptom::stopped_pods(workload));
-                }
+            for workload in baseline.stopped(steps.clone(), after) {
+                let list = if self.may_stop(fault, &workload) { &mut judgement.hints } else { &mut differences };
+                list.push(Symptom::stopped_pods(workload));
             }
         }
         let losses = self.losses();
-        let is_regenerated = |difference: &Symptom| matches!(difference, Symptom::Regenerated { .. });
-        let child = self.deleted_child.filter(|_| differences.iter().any(is_regenerated));
-        let replaced = child.map(|child| self.losses_of_repair(child)).unwrap_or_default();
+        let repair = fault.and_then(|fault| Repair::new(self, fault, &differences));
         for difference in differences {
+            let is_job = difference.object().is_some_and(|object| object.builtin_kind() == "Job");
             let weight = match fault {
                 _ if strictness == Strictness::Lenient && baseline.may_be_harmless(&difference, steps, after) => {
                     Weight::Hint
                 }
                 _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
-                _ if replaced.iter().any(|loss| loss.explains(&difference)) => Weight::Harm,
-                _ if self.lacks_trace(&difference) => Weight::Hint,
-                Some(fault) if fault.is_at_rest() && !losses.includes(&difference) => self.weigh(fault, &difference),
+                Some(fault) if !fault.is_at_rest() || !self.may_follow_from(fault, &difference) => Weight::Harm,
+                _ if let Some(repair) = &repair => repair.weigh(&difference),
+                // A new version may need a migration.
+                Some(Fault::Upgrade {}) if is_job && !losses.includes(&difference) => Weight::Expected,
                 _ => Weight::Harm,
             };
             match weight {
                 Weight::Expected => {}
                 Weight::Hint => judgement.hints.push(difference),
+                Weight::Doubt => judgement.doubts.push(difference),
                 Weight::Harm => judgement.symptoms.push(difference),
             }
         }
         Symptom::sort(&mut judgement.symptoms);
         judgement
-    }
-
-    /// Returns the data that is lost beyond what the user has deleted with a child.
-    fn losses_of_repair(&self, child: &Id) -> BTreeSet<Loss> {
-        let versions = self.after.versions.iter().filter(|version| version.object.id == *child);
-        let deletions = versions.filter(|version| !version.exists || version.object.is_terminating());
-        let user_commits = deletions.take(1).map(|version| version.object.revision).collect();
-        let periods = [
-            Period { end: self.before, intent: Intent::Edit, user_commits: BTreeSet::new() },
-            Period { end: self.after, intent: Intent::Edit, user_commits },
-        ];
-        custody::losses(&periods, self.baseline)
-    }
-
-    /// Returns the significance of a difference that loses no data, after a fault at rest.
-    fn weigh(&self, fault: &Fault, difference: &Symptom) -> Weight {
-        let object = difference.object().filter(|_| self.may_follow_from(fault, difference));
-        let Some(object) = object else { return Weight::Harm };
-        match (fault, difference) {
-            // A new version or a new child may need a migration.
-            (Fault::Upgrade {} | Fault::DeletedChild { .. }, _) if object.builtin_kind() == "Job" => Weight::Expected,
-            (Fault::DeletedChild { .. }, Symptom::Deleted { .. }) => Weight::Expected,
-            (_, Symptom::Regenerated { .. }) if fault.deletes(object) => Weight::Expected,
-            (Fault::DeletedChild { .. }, _) if !fault.deletes(object) && may_follow_repair(difference, self.after) => {
-                Weight::Hint
-            }
-            _ => Weight::Harm,
-        }
     }
 
     /// Returns whether a difference can be a direct result of the fault. Later steps have to work as they do without it.
@@ -133,14 +105,6 @@ impl Transition<'_> {
             || is_extra && matches!(fault, Fault::Upgrade {})
             || is_placement(difference)
             || is_inherited()
-    }
-
-    /// Returns whether the new child differs from the references only as it does in a new cluster.
-    fn lacks_trace(&self, difference: &Symptom) -> bool {
-        let Symptom::Field { object, field, actual, expected } = difference else { return false };
-        let has_history = |child: &Id| self.before.created.iter().all(|new| new.id != *child);
-        self.deleted_child.is_some_and(|child| object.stands_for(child) && has_history(child))
-            && inputs::is_trace(field, expected.as_deref(), actual.as_deref())
     }
 
     /// Returns whether a claim is missing that the references delete too, and that they have only as a leftover.
@@ -159,42 +123,25 @@ impl Transition<'_> {
             Fault::StaleRestart { from, .. } => !self.baseline.is_unchanged(workload, *from..self.steps.end),
             // The new version may roll out a configuration, or run a migration.
             Fault::Upgrade {} => self.after.is_reconfigured_since(self.before),
-            _ => false,
+            Fault::LateWatch { .. } | Fault::ExpiredWatch { .. } => {
+                !self.baseline.is_unchanged(workload, self.steps.clone())
+            }
+            // After a failed request, an operator may undo an unfinished installation.
+            _ => !fault.restarts() && !self.before.objects.iter().any(|old| workload.stands_for(&old.id)),
         }
     }
-}
-
-/// Returns whether a difference in another object may be a record of a repair, or refer to the new child.
-fn may_follow_repair(difference: &Symptom, state: &Checkpoint) -> bool {
-    match difference {
-        _ if difference.is_in_status() => !is_setback(difference, Some(state)),
-        Symptom::Field { field, .. } if is_within(field, "metadata.annotations") => true,
-        // The operator may restart the Pods that need the new child.
-        Symptom::Field { field, expected: None, .. } => field.contains(".metadata.annotations."),
-        Symptom::Regenerated { .. } => true,
-        Symptom::Count { expected, .. } => *expected == 0,
-        _ => is_placement(difference),
-    }
-}
-
-/// Returns whether two values differ only in the nodes that they refer to.
-fn is_placement(difference: &Symptom) -> bool {
-    let Symptom::Field { actual: Some(actual), expected: Some(expected), .. } = difference else { return false };
-    let names_node = |text: &str| PLACEMENTS.iter().any(|start| text.contains(start));
-    let [own, usual] = [actual, expected]
-        .map(|text| BTreeSet::from_iter(text.split(|c: char| !c.is_alphanumeric() && !".-".contains(c))));
-    names_node(actual) && names_node(expected) && own.symmetric_difference(&usual).all(|word| names_node(word))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::Rules;
+    use crate::perturbation::Point;
+    use crate::state::{Object, Rules};
     use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::{Value, json};
 
     /// Parses steps, which `>` separates, of `KIND:PATH=VALUE` words. `#` is a random word, a comma separates the names
-    /// of items, and the word `stop` stops the Pods of the first object.
+    /// of items, `_` is a space, and the word `stop` stops the Pods of the first object.
     fn run(steps: &str, seed: u8) -> Vec<Checkpoint> {
         let object = |word: &str| {
             let (kind, field) = word.split_once(':')?;
@@ -204,7 +151,7 @@ mod tests {
             *path.split('.').fold(&mut object, |parent, key| &mut parent[key]) = match kind {
                 "Secret" => BASE64_STANDARD.encode(value).into(),
                 _ if value.contains(',') => value.split(',').map(|name| json!({"name": name})).collect(),
-                _ => value.parse().unwrap_or_else(|_| Value::from(value)),
+                _ => value.parse().unwrap_or_else(|_| Value::from(value.replace('_', " "))),
             };
             Rules::default().reduce(object).map(Into::into)
         };
@@ -226,6 +173,7 @@ mod tests {
         let steps = if fault.is_at_rest() { end..end } else { end - 1..end };
         match (Transition { baseline, steps, before, after, deleted_child: None }).judge(Some(fault), strictness) {
             Judgement { symptoms, .. } if !symptoms.is_empty() => Weight::Harm,
+            Judgement { doubts, .. } if !doubts.is_empty() => Weight::Doubt,
             Judgement { hints, .. } if !hints.is_empty() => Weight::Hint,
             _ => Weight::Expected,
         }
@@ -292,6 +240,33 @@ mod tests {
             let [reference, actual] = [reference, actual].map(|text| text.replace('@', "Deployment:spec.replicas="));
             assert_eq!(weight(&reference, &actual, fault, Strictness::Strict), expected, "{reference}: {actual}");
         }
+    }
+
+    #[test]
+    fn a_failed_request_is_no_reason_to_stop_earlier_pods() {
+        let write = Point { verb: "update".into(), resource: "deployments".into(), object: None, nth: 1 };
+        let (failure, lag) = (Fault::InternalError { write }, Fault::LateWatch { resource: None });
+        for (fault, reference, actual, expected) in [
+            (&failure, "> @1 > @2", "@1 > @2 stop", Weight::Harm),
+            (&failure, "> > @2", "> @2 stop", Weight::Hint),
+            (&lag, "> @2 > @2", "@2 > @2 stop", Weight::Harm),
+            (&lag, "> @1 > @2", "@1 > @2 stop", Weight::Hint),
+        ] {
+            let [reference, actual] = [reference, actual].map(|text| text.replace('@', "Deployment:spec.replicas="));
+            assert_eq!(weight(&reference, &actual, fault, Strictness::Strict), expected, "{reference}: {actual}");
+        }
+    }
+
+    #[test]
+    fn a_rollout_excuses_stopped_pods_but_no_deleted_workload() {
+        let mut reference = run("Deployment:spec.v=1 > Deployment:spec.v=2", 1);
+        let workload = reference[1].objects[0].clone();
+        reference[1].renewed.push((workload.id.clone(), Object::TEMPLATE.to_owned()));
+        let baseline = Baseline::new(&[&reference], None);
+        let mut actual = run("> Deployment:spec.v=2 stop", 1).remove(1);
+        assert_eq!(baseline.stopped(1..2, &actual), []);
+        actual.deleted.push(workload);
+        assert_eq!(baseline.stopped(1..2, &actual).len(), 1);
     }
 
     #[test]
@@ -386,7 +361,14 @@ mod tests {
             ("Db:spec.peer=node-timeout;old", "Db:spec.peer=node-timeout;new", Weight::Harm),
             ("Db:spec.peer=a", "Db:spec.peer=", Weight::Harm),
             ("ConfigMap:data.id=#1", "ConfigMap:data.id=#2", Weight::Expected),
-            ("", "Job:spec.v=1", Weight::Expected),
+            ("", "Job:spec.v=1", Weight::Doubt),
+            ("Job:spec.v=1", "", Weight::Hint),
+            ("Db:status.size=2", "Db:status.size=1", Weight::Doubt),
+            ("Db:status.endpoint=db", "Db:metadata.name=a", Weight::Doubt),
+            ("Db:metadata.name=a", "Db:status.repaired=db", Weight::Hint),
+            ("Db:status.endpoint=<address", "Db:status.endpoint=<former_address", Weight::Harm),
+            ("Db:metadata.annotations.peer=<address", "Db:metadata.annotations.peer=<former_address", Weight::Harm),
+            ("Deployment:status.readyReplicas=2", "Deployment:status.readyReplicas=1", Weight::Harm),
         ] {
             let found = weight(&format!("> {usual}"), &[usual, actual].join(">"), &fault, Strictness::Strict);
             assert_eq!(found, expected, "{usual} > {actual}");
