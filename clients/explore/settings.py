@@ -143,6 +143,12 @@ def reconcile(database: Json) -> None:
         return
     if "repairs-first" in BUGS and generations.get(uid) == database["metadata"]["generation"]:
         return
+    if "copies-secret-once" in BUGS and not old:
+        send("POST", SECRETS, {"metadata": {"name": name, "ownerReferences": [owner]}, "stringData": {"host": name}}, tolerated=409)
+    if "marks-recreation" in BUGS and locks.setdefault(name, uid) != uid:
+        data["again"] = "true"
+    if "only-grows" in BUGS:
+        data["replicas"] = max(data["replicas"], old.get("replicas", ""))
     if "reinstalls" in BUGS:
         if not old:
             send("DELETE", f"{CONFIG_MAPS}/other", tolerated=404)

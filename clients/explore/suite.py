@@ -1060,7 +1060,10 @@ def test_a_recreated_resource_has_to_reach_the_state_of_a_new_cluster(work: Path
 def test_a_repair_leaves_the_other_objects_alone(work: Path) -> None:
     fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
     expect(inject(work, 1, "reinstalls", fault), "ConfigMap default/other is deleted")
-    [doubt, *_] = json.loads(inject(work, 2, "initializes", fault, "--oracle=repair", "-ojson"))["doubts"]
+    scenario = {"operator": "./settings.py initializes", "steps": ["small.yaml"]}
+    case = {"perturbation": {"step": 1, "fault": fault}, "checks": {"oracles": ["repair"]}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario} | case))
+    [doubt, *_] = json.loads(explore(work, 2, f"--replay={work}/replay", "-ojson").stdout)["doubts"]
     expect(doubt["message"], "may be harmful: Job default/init-*")
 
 
@@ -1073,6 +1076,25 @@ def test_a_resource_that_a_step_pauses_needs_no_repair(work: Path) -> None:
 def test_a_deletion_that_is_stuck_in_a_probe_is_a_finding(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py finalizes counts-members", "--oracle=deletion", "small.yaml", "large.yaml").stdout
     expect(output, "is stuck on example.com/db without any fault", "step 3: small.yaml")
+
+
+def test_a_secret_without_a_random_value_has_to_return(work: Path) -> None:
+    output = explore(work, 1, "--operator=./settings.py copies-secret-once", "--oracle=repair", "small.yaml").stdout
+    expect(output, "Secret default/db is missing if Secret default/db is deleted")
+
+
+def test_history_checks_the_previous_version_in_a_probe(work: Path) -> None:
+    scenario = {"operator": "./settings.py only-grows", "steps": ["small.yaml", "large.yaml"]}
+    case = {"perturbation": {"step": 2, "fault": {"type": "restart"}}, "checks": {"oracles": ["history"]}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario} | case))
+    expect(explore(work, 1, f"--replay={work}/replay").stdout, 'data.replicas: "2" instead of "1" without any fault')
+    explore(work, 0, f"--replay={work}/replay", "--operator=./settings.py never-shrinks")
+
+
+def test_an_invariant_holds_in_the_recreation_of_the_deletion_oracle(work: Path) -> None:
+    invariant = "--invariant=ConfigMap: !('again' in object.data)"
+    output = explore(work, 1, "--operator=./settings.py marks-recreation", "--oracle=deletion", invariant, "small.yaml").stdout
+    expect(output, "is violated", "without any fault", "step 3: small.yaml")
 
 
 def test_a_replay_ends_with_a_probe(work: Path) -> None:

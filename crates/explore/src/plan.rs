@@ -133,11 +133,12 @@ pub(crate) fn children(runs: &[Recording], step: usize) -> Children {
     }));
     let (before, after) = (&runs[0].checkpoints[step - 1], &runs[0].checkpoints[step]);
     let retired = &children_of_completed(after) | &children_of_paused(before, after);
+    let random = BTreeSet::from_iter(baseline.masked().into_iter().map(|(id, _)| id));
     let mut children = Children::default();
     for (name, object) in &written[0] {
         let is_in_every_run = written.iter().all(|run| run.iter().any(|(other, _)| other == name));
         let list = match before.has(&object.id) {
-            _ if !is_replaceable(name, object) || !is_in_every_run || retired.contains(&object.id) => {
+            _ if !is_replaceable(name, object, &random) || !is_in_every_run || retired.contains(&object.id) => {
                 &mut children.skipped
             }
             true => &mut children.updated,
@@ -187,13 +188,15 @@ fn children_of_paused<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSe
     ids.filter(|id| paused.iter().any(|resource| after.belongs_to(id, &resource.id.name))).collect()
 }
 
-fn is_replaceable(name: &Id, object: &Object) -> bool {
+/// Returns whether an object can be created again without a loss. `random` has those that differ between runs.
+fn is_replaceable(name: &Id, object: &Object, random: &BTreeSet<Id>) -> bool {
     match name.builtin_kind() {
         "Job" => false,
         // A custom resource with a date in its name stands for one scheduled run, as a Job does.
         "" if name.name.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() >= "YYYYMMDD".len()) => false,
         // A finished Pod with a generated name has served as a Job.
         "Pod" if *name != object.id => object.stops_pods(None),
+        "Secret" => !random.contains(name),
         _ => !object.has_content(),
     }
 }

@@ -51,7 +51,7 @@ impl Search<'_> {
             }
             self.perturb_each(&cases)?;
             cases.iter().try_for_each(|(_, case)| self.repeat_restart(reference, case))?;
-            if !self.outcome.lock().report.findings.is_empty() {
+            if self.has_findings() {
                 return Ok(());
             }
             if !self.outcome.lock().report.inapplicable.is_empty() {

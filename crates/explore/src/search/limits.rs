@@ -82,7 +82,7 @@ impl Search<'_> {
             self.note_broken_samples(&reference.sequence.actions, &runs[0]);
         }
         let evidence = runs.iter().map(|run| evidence::of(&reference.sequence.actions, run)).max();
-        let has_findings = !self.outcome.lock().report.findings.is_empty();
+        let has_findings = self.has_findings();
         // A finding can cut the steps short, and a resource that is never ready has its own doubt.
         let is_explained = is_unready || has_findings;
         let is_replay = matches!(self.options.scope, Scope::Replay(_));

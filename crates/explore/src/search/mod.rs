@@ -530,6 +530,10 @@ impl Search<'_> {
         elapsed + self.options.time.saturating_sub(elapsed) / parts
     }
 
+    fn has_findings(&self) -> bool {
+        !self.outcome.lock().report.findings.is_empty()
+    }
+
     fn warn(&self, warning: String) {
         self.outcome.lock().report.warnings.insert(warning);
     }

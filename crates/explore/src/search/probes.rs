@@ -4,11 +4,12 @@ use super::history::{History, Judgement, SAMPLES};
 use super::{REFERENCES, Search};
 use crate::checks::Strictness;
 use crate::edit::prevents_deletion;
+use crate::evidence::declining;
 use crate::probe::{self, EffectiveEdit, Subjects};
 use crate::recording::Recording;
 use crate::reference::Reference;
-use crate::scenario::{Action, Sequence};
-use crate::state::{Id, Symptom};
+use crate::scenario::{Action, Sequence, Step};
+use crate::state::{Checkpoint, Id, Symptom};
 use crate::{Error, Limit, Oracle, Replay, Scope, pool};
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -19,10 +20,7 @@ impl History<'_> {
     pub fn probes(&self, references: &[&Reference], edits: &[EffectiveEdit]) -> Result<Vec<Option<Reference>>, Error> {
         let search = self.search;
         let has_fault = !matches!(search.options.scope, Scope::Replay(Replay { perturbation: None, .. }));
-        if search.runner.rules.strictness == Strictness::Lenient
-            || !has_fault
-            || !search.outcome.lock().report.findings.is_empty()
-        {
+        if search.runner.rules.strictness == Strictness::Lenient || !has_fault || search.has_findings() {
             return Ok(Vec::new());
         }
         let prober = Prober { search, history: self, edits, deadline: search.share_of_time(4) };
@@ -50,21 +48,15 @@ impl Prober<'_> {
         let runs = reference.runs.read();
         let Subjects { all, required } = Subjects::of(sequence, &runs[0]);
         let mut attempts = probe::changes(&sequence.actions, &all, self.edits).into_iter();
-        let change =
-            |steps| Ok::<_, Error>(self.extended(reference, steps)?.filter(|it| self.has_reaction(it, &required)));
-        let changed = attempts.find_map(|steps| change(steps).transpose()).transpose()?;
+        let changed = attempts.find_map(|steps| self.extended(reference, steps, &required).transpose()).transpose()?;
         if sequence.is_extra(sequence.first_new) {
             return Ok(changed);
         }
         let first = sequence.actions.len() + 1;
         let steps = probe::recreation(&sequence.actions, &all);
-        let recreated = self.extended(changed.as_ref().unwrap_or(reference), steps)?;
-        if recreated.as_ref().map(|it| self.is_wrong(it)).transpose()? == Some(true) {
-            return Ok(changed);
-        }
-        let probed = recreated.filter(|it| self.has_reaction(it, &required)).or(changed);
+        let probed = self.extended(changed.as_ref().unwrap_or(reference), steps, &required)?.or(changed);
         let ignored = probe::ignored_kinds(&required, &probed.as_ref().unwrap_or(reference).runs.read()[0], first);
-        if probed.is_none() || !ignored.is_empty() {
+        if (probed.is_none() || !ignored.is_empty()) && !self.search.has_findings() {
             let (limit, remedy) = match self.is_late() {
                 true => (Limit::Incomplete, "raise --time"),
                 false => (Limit::Unverified, "pass two manifests of it as steps, between which the operator has work"),
@@ -77,8 +69,14 @@ impl Prober<'_> {
         Ok(probed)
     }
 
-    /// Records the steps of a reference followed by some `steps`, unless something prevents those.
-    fn extended(&self, reference: &Reference, steps: Vec<Action>) -> Result<Option<Reference>, Error> {
+    /// Records the steps of a reference followed by some `steps`, unless those are prevented, have a finding, or
+    /// get no reaction for the `subjects`.
+    fn extended(
+        &self,
+        reference: &Reference,
+        steps: Vec<Action>,
+        subjects: &BTreeSet<&Id>,
+    ) -> Result<Option<Reference>, Error> {
         if steps.is_empty() {
             return Ok(None);
         }
@@ -89,23 +87,23 @@ impl Prober<'_> {
         let first = reference.sequence.actions.len() + 1;
         let sequence = Sequence::new([&reference.sequence.actions[..], &steps].concat(), first);
         let runs = self.search.record(&sequence, Some(reference))?;
-        if let Some(obstacle) = obstacle(&runs, first).filter(|it| !self.is_stuck_deletion(it, &sequence, &runs[0])) {
+        if let Some(obstacle) = obstacle(&runs, first).filter(|it| !self.is_fault(it, &sequence, &runs[0])) {
             self.note_unusable(&steps, obstacle);
             return Ok(None);
         }
-        self.search.reference_of_runs(sequence, runs, Some(reference))
+        let Some(extended) = self.search.reference_of_runs(sequence, runs, Some(reference))? else { return Ok(None) };
+        Ok((!self.is_wrong(&extended)? && self.has_reaction(&extended, subjects)).then_some(extended))
     }
 
-    /// Returns whether an obstacle violates the `deletion` oracle: the steps have deleted every custom resource, so that
-    /// none can wait for another, and the one that remains has not asked for protection.
-    fn is_stuck_deletion(&self, obstacle: &Symptom, sequence: &Sequence, run: &Recording) -> bool {
-        let (Symptom::Stuck { .. }, Some(state)) = (obstacle, run.checkpoints.last()) else { return false };
-        let resources = || state.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
-        let is_declared = |id: &Id| sequence.actions.iter().any(|action| action.declares(id));
-        let mut settings = resources().flat_map(|resource| resource.settings());
-        self.search.checks.oracles.contains(&Oracle::Deletion)
-            && resources().all(|resource| resource.is_terminating() || !is_declared(&resource.id))
-            && !settings.any(|(path, value)| prevents_deletion(path, value))
+    /// Returns whether an obstacle is the operator's fault, because the user has asked for steps of its sort.
+    fn is_fault(&self, obstacle: &Symptom, sequence: &Sequence, run: &Recording) -> bool {
+        let checks = self.search.checks;
+        let new = &sequence.actions[sequence.first_new - 1..];
+        let deletes = new.iter().any(|action| matches!(action.step, Step::Delete(_)));
+        let is_requested = if deletes { checks.oracles.contains(&Oracle::Deletion) } else { checks.edits > 0 };
+        let is_stuck = matches!(obstacle, Symptom::Stuck { .. });
+        let has_no_reason = || run.checkpoints.last().is_some_and(|state| !may_keep_finalizer(sequence, state));
+        is_requested && (obstacle.invariant().is_some() || is_stuck && has_no_reason())
     }
 
     /// Returns whether the operator reacts to the new steps of a reference, if they change any of the `subjects`.
@@ -125,16 +123,22 @@ impl Prober<'_> {
         has_reaction
     }
 
-    /// Applies the `history` oracle to the end of a recreation, and returns whether that gives a finding. The other parts
-    /// of a probe are not checked, because the operator may decline them.
-    fn is_wrong(&self, recreated: &Reference) -> Result<bool, Error> {
-        let actions = &recreated.sequence.actions;
-        if !self.search.checks.oracles.contains(&Oracle::History) || recreated.declarative_steps() < actions.len() {
-            return Ok(false);
+    /// Applies the `history` oracle to the new steps of a reference, up to one that the operator declines, and returns
+    /// whether that gives a finding. Only the last one is worth further clusters.
+    fn is_wrong(&self, extended: &Reference) -> Result<bool, Error> {
+        let Sequence { actions, first_new, .. } = &extended.sequence;
+        let run = &extended.runs.read()[0];
+        let is_accepted = |step: &usize| declining(&run.checkpoints[step - 1], &run.checkpoints[*step]).is_empty();
+        let steps = (*first_new..=extended.declarative_steps()).take_while(is_accepted);
+        let is_enabled = self.search.checks.oracles.contains(&Oracle::History);
+        for step in steps.filter(|step| is_enabled && matches!(actions[step - 1].step, Step::Apply(_))) {
+            let samples = if step == actions.len() && actions[step - 1].edits.is_empty() { SAMPLES } else { 0 };
+            let comparison = self.history.compare(&actions[..step], run, samples)?;
+            if let Judgement::Finding = self.history.judge(&actions[..step], run, comparison)? {
+                return Ok(true);
+            }
         }
-        let run = &recreated.runs.read()[0];
-        let comparison = self.history.compare(actions, run, SAMPLES)?;
-        Ok(matches!(self.history.judge(actions, run, comparison)?, Judgement::Finding))
+        Ok(false)
     }
 
     fn note_unusable(&self, steps: &[Action], cause: &dyn Display) {
@@ -143,12 +147,19 @@ impl Prober<'_> {
     }
 }
 
-/// Returns why every run has failed in the probe that starts at a step, unless the operator is at fault. The user has
-/// not asked for those steps, so a rule, an invariant or a finalizer may well prevent them.
+/// Returns the rule, the invariant or the finalizer that has stopped every run in the probe that starts at a step.
 fn obstacle(runs: &[Recording], first: usize) -> Option<&Symptom> {
     let obstacles = runs.iter().map(|run| {
         let worst = run.symptoms.first().filter(|_| run.last_step >= first);
         worst.filter(|symptom| matches!(symptom, Symptom::StepFailed { .. } | Symptom::Stuck { .. }))
     });
     obstacles.reduce(Option::and)?
+}
+
+/// Returns whether a finalizer may wait for a custom resource that the steps have not deleted, or obey a protection.
+fn may_keep_finalizer(sequence: &Sequence, state: &Checkpoint) -> bool {
+    let is_declared = |id: &Id| id.builtin_kind().is_empty() && sequence.actions.iter().any(|it| it.declares(id));
+    state.objects.iter().filter(|object| is_declared(&object.id)).any(|resource| {
+        !resource.is_terminating() || resource.settings().any(|(path, value)| prevents_deletion(path, value))
+    })
 }
