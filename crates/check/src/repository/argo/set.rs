@@ -138,7 +138,11 @@ pub(in crate::repository) fn generate(
                 build.opaque(Opaque::Generator, Vec::new());
                 let is_certain = !is_open || matches!(cause, Unavailable::Broken(_));
                 if is_certain && doubt.is_none() && is_mistake(&cause) {
-                    owner.fail("template", &format!("failed to generate Applications: {cause}"), build);
+                    owner.fail(
+                        "template",
+                        &format!("failed to generate Applications: {}", describe(&cause, spec)),
+                        build,
+                    );
                     continue;
                 }
                 obstacle = Some(cause);
@@ -165,7 +169,11 @@ pub(in crate::repository) fn generate(
     if let Some(cause) = obstacle {
         build.gap(
             Gap::Generator,
-            owner.finding(Severity::Note, "generators", format!("not checked with its parameters: {cause}")),
+            owner.finding(
+                Severity::Note,
+                "generators",
+                format!("not checked with its parameters: {}", describe(&cause, spec)),
+            ),
         );
     }
     check_names(&owner, &applications, build);
@@ -175,6 +183,18 @@ pub(in crate::repository) fn generate(
         value.set_at(&["metadata", "namespace"], manifest.value.namespace().into());
     }
     applications
+}
+
+/// Returns the message for a cause, without the text that it quotes from Helm values. Any of those may be a password.
+fn describe(cause: &Unavailable, spec: &Value) -> String {
+    if !matches!(cause, Unavailable::Template(_) | Unavailable::Broken(_)) {
+        return cause.to_string();
+    }
+    let is_malformed = |text: &&str| parse(text).is_err();
+    let helm =
+        nodes(spec, |_, _| false).filter(|(key, _)| *key == "helm").flat_map(|(_, helm)| nodes(helm, |_, _| false));
+    let values = Vec::from_iter(helm.filter_map(|(_, value)| value.as_str()).filter(is_malformed));
+    crate::secrets::mask_input(&cause.to_string(), &values.join("\n"), "")
 }
 
 /// Returns whether a template within a value computes something from an unknown parameter, such as a cluster's name.
