@@ -73,6 +73,8 @@ pub struct Manifest {
     pub(crate) helm_output: Option<HelmOutput>,
     /// In a review, the files and directories that its controller may read to create unknown objects, as a snapshot names them.
     pub(crate) inputs: BTreeSet<PathBuf>,
+    /// In a review, the other files that it may read, if it creates such objects.
+    pub(crate) scope: Option<crate::inventory::Scope>,
 }
 
 /// The action of `helm upgrade` on a rendered object once the chart no longer has it.
@@ -189,6 +191,7 @@ impl Manifest {
             assumed_apis: Vec::new(),
             helm_output: None,
             inputs: BTreeSet::new(),
+            scope: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Deployers: their settings, their sources and their parents.
 
-use super::{Interim, Listing, Method, Opaque, Packaging, Site, Update};
+use super::{Interim, Listing, Method, Opaque, Packaging, Scope, Site, Update};
 use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
 use crate::proof::Doubt;
@@ -66,10 +66,12 @@ pub(crate) struct Deployer {
     pub parent: Option<Arc<Deployer>>,
     pub doubt: Option<Doubt>,
     pub extent: Extent,
-    /// Why some of its objects are unknown. Like the next seven fields, it is recorded only for a review.
+    /// Why some of its objects are unknown. Like the next eight fields, it is recorded only for a review.
     pub opaque: BTreeSet<Opaque>,
     /// The files and directories that those objects are known to depend on, as a snapshot names them.
     pub inputs: BTreeSet<PathBuf>,
+    /// The other files that they may depend on.
+    pub scope: Scope,
     /// All files that its builds have read, as a snapshot names them.
     pub files: BTreeSet<PathBuf>,
     /// The manifest, the kustomization file or the `Chart.yaml` of a root, named in the same way.

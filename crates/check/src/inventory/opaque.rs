@@ -15,7 +15,7 @@ pub(crate) enum Opaque {
     Omission,
     OtherTool,
     Source,
-    /// The source is a Git repository with a path that this one lacks, so it reads no file of this one.
+    /// The source is a Git repository with a path that this one lacks.
     Repository,
     Generator,
     /// The build has other components, patches or transformers than the deployer's own.
@@ -24,6 +24,8 @@ pub(crate) enum Opaque {
     Field,
     /// The objects are known, but these values can change them.
     Values,
+    /// The Application lacks a patch or a parameter of its ApplicationSet, which can select other objects or files.
+    Template,
     /// The objects of an installation are known, but those of an upgrade are not.
     Upgrade,
     /// The objects are those for the assumed version, without the custom APIs that the chart tests. Otherwise some may be absent.
@@ -44,6 +46,11 @@ impl Opaque {
         self >= Opaque::Transformer
     }
 
+    /// Returns whether a chart was rendered, and only its other renderings are unknown.
+    pub fn follows_rendering(self) -> bool {
+        (Opaque::Upgrade..=Opaque::Lookup).contains(&self)
+    }
+
     pub fn description(self) -> &'static str {
         match self {
             Opaque::Ignored => "a build that reads a file which Git ignores",
@@ -59,6 +66,7 @@ impl Opaque {
             Opaque::Source | Opaque::Repository => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
             Opaque::Transformer => "a build whose patches and transformers are unknown",
+            Opaque::Template => "an Application whose template cannot be evaluated offline",
             Opaque::Field => "a deployer with a field whose effect is unknown",
             Opaque::Lookup => "a chart that reads the cluster with `lookup`",
             Opaque::LookupOfData => "a chart whose data or generated passwords may depend on `lookup`",
@@ -86,6 +94,24 @@ impl From<Gap> for Opaque {
     }
 }
 
+/// The files that an unknown part may read. Anything narrower than the default needs a proof.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Scope {
+    /// Only the files that it is known to depend on.
+    Inputs,
+    /// Any file that kustomize or Helm can use.
+    Manifests,
+    #[default]
+    Everything,
+}
+
+impl Scope {
+    /// Returns whether it includes a file that is not among the inputs.
+    pub fn covers(self, is_manifest: bool) -> bool {
+        self == Scope::Everything || self == Scope::Manifests && is_manifest
+    }
+}
+
 /// The files of one revision, by a path that is the same in every copy of the repository.
 pub(crate) type Snapshot = BTreeMap<PathBuf, FileState>;
 
@@ -101,6 +127,8 @@ pub(crate) struct FileState {
     pub is_checked: bool,
     /// Whether a build that is deployed has read it.
     pub is_read: bool,
+    /// The content of such a file, if it is text.
+    pub text: Option<String>,
     /// If it is neither validated nor read, the digests of its deployers that name a checked path.
     pub deployers: Vec<String>,
     /// Whether it is neither validated nor read, but may be an input of such a deployer.

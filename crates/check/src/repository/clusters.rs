@@ -220,7 +220,9 @@ fn describe_unknown_parts(context: &Context<'_>, deployer: &mut Deployer, build:
     }
     deployer.opaque = build.unknown_parts(deployer.extent);
     if !deployer.opaque.is_empty() {
-        deployer.inputs = snapshot::inputs(context, build.opaque_inputs().into_iter().cloned().collect());
+        let inputs = Vec::from_iter(build.opaque_inputs().into_iter().cloned());
+        deployer.scope = super::confinement::of_deployer(context, deployer, &inputs);
+        deployer.inputs = snapshot::inputs(context, inputs);
     }
 }
 

@@ -6,6 +6,7 @@ mod build;
 mod build_options;
 mod cache;
 mod clusters;
+mod confinement;
 mod definitions;
 mod deployments;
 mod duplicates;
@@ -43,7 +44,7 @@ pub use definitions::SAVED_HEADER;
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
-pub(crate) use paths::Names;
+pub(crate) use paths::{Names, clean as clean_path};
 pub use pull::{PullError, PullOptions, Pulled, pull};
 pub(crate) use references::{data, is_filled_by_controller, is_stub};
 pub(crate) use sources::deploying_tool;
@@ -365,8 +366,11 @@ fn locate_root(context: &Context<'_>, file: &File, manifests: &mut [Manifest]) {
 /// Returns the root of the unknown objects that belong to no deployer, such as those of a helmfile.
 fn opaque_root(context: &Context<'_>, kind: Opaque, inputs: &[PathBuf]) -> Arc<Deployer> {
     let name = inputs.first().map(|file| file.display().to_string()).unwrap_or_default();
-    let inputs = snapshot::inputs(context, inputs.iter().flat_map(|path| path.canonicalize()).collect());
-    Arc::new(Deployer { opaque: [kind].into(), inputs, ..Deployer::root(&name) })
+    let inputs = Vec::from_iter(inputs.iter().flat_map(|path| path.canonicalize()));
+    let mut root = Deployer { opaque: [kind].into(), ..Deployer::root(&name) };
+    root.scope = confinement::of_deployer(context, &root, &inputs);
+    root.inputs = snapshot::inputs(context, inputs);
+    Arc::new(root)
 }
 
 /// Like [`read`], for another copy of the repository at `paths`.

@@ -31,7 +31,7 @@ pub(super) fn report_generators(manifests: &[Manifest], build: &mut Build) {
 pub(super) fn report_jsonnet(files: &[PathBuf], build: &mut Build) {
     let is_program = |file: &PathBuf| file.extension().is_some_and(|it| it.eq_ignore_ascii_case("jsonnet"));
     if files.iter().any(is_program) {
-        build.opaque(Opaque::OtherTool, files.to_vec());
+        build.opaque(Opaque::OtherTool, with_named_files(files.to_vec()));
     }
     for file in files.iter().filter(|file| is_program(file)) {
         build.gap(
@@ -39,6 +39,25 @@ pub(super) fn report_jsonnet(files: &[PathBuf], build: &mut Build) {
             Finding::in_file(Severity::Note, &file.display().to_string(), 0, "not checked: Jsonnet is not evaluated"),
         );
     }
+}
+
+/// Returns some programs, followed by the files that their strings name. A program can compute anything from such a
+/// file, so no edit of it is harmless.
+pub(super) fn with_named_files(mut files: Vec<PathBuf>) -> Vec<PathBuf> {
+    let mut position = 0;
+    while let Some(program) = files.get(position).cloned() {
+        position += 1;
+        let text = std::fs::read_to_string(&program).unwrap_or_default();
+        let named = text
+            .split(['"', '\''])
+            .flat_map(|name| paths::canonical(&program).with_file_name("").join(name).canonicalize());
+        for file in named.filter(|file| file.is_file()) {
+            if !files.contains(&file) {
+                files.push(file);
+            }
+        }
+    }
+    files
 }
 
 /// Reports each helmfile, and records the local charts that it gives values to.

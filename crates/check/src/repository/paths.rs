@@ -101,7 +101,7 @@ impl Names {
 }
 
 /// Resolves `.` and `..` without following links, as kustomize does.
-pub(super) fn clean(path: &Path) -> PathBuf {
+pub(crate) fn clean(path: &Path) -> PathBuf {
     let mut out = PathBuf::new();
     for component in path.components() {
         match component {
@@ -127,6 +127,11 @@ pub(super) fn shared_depth(a: &Path, b: &Path) -> usize {
 /// Returns the canonical form of a path, or an empty path if it does not exist.
 pub(super) fn canonical(path: impl AsRef<Path>) -> PathBuf {
     path.as_ref().canonicalize().unwrap_or_default()
+}
+
+/// Returns whether a path exists in a directory, or may do so once its unknown parts have values.
+pub(super) fn may_exist(directory: &Path, written: &str) -> bool {
+    crate::unknown::has_placeholder(written) || directory.join(written).exists()
 }
 
 pub(super) fn is_hidden_directory(path: &Path) -> bool {

@@ -269,6 +269,11 @@ impl<'a> Planner<'a> {
         if is_remote(text) {
             return self.remote(text, place);
         }
+        if crate::unknown::has_placeholder(text) {
+            let finding = place.finding(Severity::Note, "not checked: the path of this entry has an unknown value");
+            self.plan.omissions.push((Gap::OtherRepository, finding));
+            return false;
+        }
         let mut path = paths::clean(&directory.join(text));
         if flux::is_bootstrap_output(&path) && !path.is_file() && kustomization_file(&path).is_none() {
             let reason = format!("{text} is missing; the build fails until `flux bootstrap` has committed it");

@@ -6,24 +6,37 @@ use super::fields::{given, list, nodes, text};
 use super::plan::{documents, kustomization_file};
 use super::references::{References, reference};
 use super::source_paths::GitSource;
-use super::{Context, flux, paths, snapshot};
+use super::{Context, confinement, flux, paths, snapshot};
 use crate::input::{Manifest, file, files};
-use crate::review::loss::may_create_data;
+use crate::inventory::Scope;
+use crate::review::loss::{has_operator_data, may_create_data};
 use crate::unknown::replace_placeholders;
 use object::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Records the inputs of each object from which a controller creates unknown ones.
+/// Records the inputs and the scope of each object from which a controller creates unknown ones.
 pub(super) fn record(context: &Context<'_>, manifests: &mut [&mut Manifest]) {
-    if !manifests.iter().any(|manifest| may_create_data(&manifest.value)) {
+    // The objects with which the Flux Operator syncs a repository are followed.
+    let is_candidate =
+        |it: &Manifest| may_create_data(&it.value) || has_operator_data(&it.value) && !flux::syncs(context, it);
+    if !manifests.iter().any(|manifest| is_candidate(manifest)) {
         return;
     }
     let mut references = References::default();
     references.add(manifests.iter().map(|manifest| &**manifest));
-    for manifest in manifests.iter_mut().filter(|manifest| may_create_data(&manifest.value)) {
-        manifest.inputs = snapshot::inputs(context, inputs(context, &references, manifest));
+    for manifest in manifests.iter_mut().filter(|manifest| is_candidate(manifest)) {
+        let scope = confinement::of_controller(context, &references, manifest);
+        if scope != Scope::Inputs || may_create_data(&manifest.value) {
+            manifest.scope = Some(scope);
+            manifest.inputs = snapshot::inputs(context, inputs(context, &references, manifest));
+        }
     }
+}
+
+/// Returns whether an object names a path in a source that may be this repository.
+pub(super) fn names_paths(context: &Context<'_>, references: &References, user: &Manifest) -> bool {
+    !Reader { context, references, user }.named_in(&user.value).is_empty()
 }
 
 /// Returns the paths that an object names in its sources, and those to which the kustomizations and the deployers below

@@ -35,6 +35,7 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
             is_link: path.is_symlink(),
             is_checked: context.names.is_checked(path),
             is_read: is_read(path),
+            text: (is_read(path) && path.is_file()).then(|| std::fs::read_to_string(path).ok()).flatten(),
             deployers: outside.digests(path),
             configures_deployer: outside.is_input(path),
         };

@@ -50,12 +50,8 @@ impl GitSource {
     /// `file` is any file of the checkout.
     pub fn new(url: &str, revision: &str, file: &str, names: &Names) -> Self {
         let name = normalize(url);
-        let configuration = names.top(file).and_then(|top| super::work_tree::configuration(&top));
-        let remotes =
-            configuration.iter().flat_map(|text| text.lines()).filter_map(|it| it.trim().strip_prefix("url = "));
         let is_default = ["", "HEAD", "main", "master"].contains(&revision.trim_start_matches("refs/heads/"));
-        let remotes: Vec<_> =
-            remotes.filter(|url| url.contains(':') && !url.starts_with("file:")).map(normalize).collect();
+        let remotes = remotes(file, names);
         let is_own = is_default && remotes.contains(&name);
         // Forks and mirrors keep the last part of the name.
         let is_namesake = |remote: &String| remote.rsplit('/').next() == name.rsplit('/').next();
@@ -93,6 +89,13 @@ impl GitSource {
         let missing = Some(owner.finding(severity.at_most(severity_of_missing(path)), field, ""));
         SourcePath { source: self.clone(), path: owner.manifest.unknowns.restore(path), missing }
     }
+}
+
+/// Returns the normalized URLs of the remotes of the checkout that has `file`.
+pub(super) fn remotes(file: &str, names: &Names) -> Vec<String> {
+    let configuration = names.top(file).and_then(|top| super::work_tree::configuration(&top));
+    let urls = configuration.iter().flat_map(|text| text.lines()).filter_map(|it| it.trim().strip_prefix("url = "));
+    urls.filter(|url| url.contains(':') && !url.starts_with("file:")).map(normalize).collect()
 }
 
 /// Returns the highest severity of a missing path, which a variable or Flux's bootstrap may explain.

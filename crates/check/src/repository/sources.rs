@@ -7,7 +7,7 @@ use super::flux::{self, Artifact, Kustomization, Scan};
 use super::helm::{self, Owner, Release};
 use super::plan::{Plan, Planner, kustomization_file};
 use super::references::References;
-use super::{Build, Context, kustomize, marks, paths, reach, understood, vela};
+use super::{Build, Context, confinement, kustomize, marks, paths, reach, understood, vela};
 use crate::coverage::Gap;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::files::File;
@@ -215,6 +215,7 @@ impl<'a> Declared<'a> {
                     let mut generated = Declared::new(Tool::Argo, manifest, application.value.clone());
                     generated.read_application(context, files, manifest, &application);
                     generated.check_fields(manifest, "spec.template.", &[]);
+                    generated.check_paths(context, references, manifest);
                     declared.generated.push(generated);
                 }
             }
@@ -248,12 +249,25 @@ impl<'a> Declared<'a> {
         if context.sources.reviews && flux::uses_artifact(manifest) && declared.sources.is_empty() {
             declared.build.opaque(Opaque::Source, reach::inputs(context, references, manifest));
         }
+        if tool != Tool::ArgoSet {
+            declared.check_paths(context, references, manifest);
+        }
         if flux::is_flux(manifest) {
             declared.check_fields(manifest, "", &flux::sources_of(manifest, references));
         } else if tool != Tool::Helm {
             declared.check_fields(manifest, "", &[]);
         }
         declared
+    }
+
+    /// Makes the deployer unknown if an unknown value selects one of the files that it reads in this repository.
+    fn check_paths(&mut self, context: &Context<'_>, references: &References, manifest: &Manifest) {
+        if context.sources.reviews
+            && confinement::has_unknown_path(&self.deployer.object)
+            && (!self.inputs().is_empty() || reach::names_paths(context, references, manifest))
+        {
+            self.build.opaque(Opaque::Source, Vec::new());
+        }
     }
 
     /// Makes the deployer unknown if it or one of its sources sets a field that is not modelled. `prefix` is the
@@ -334,15 +348,17 @@ impl<'a> Declared<'a> {
         self.deployer.unknown_patch.clone_from(&application.unknown_patch);
         self.build.managed_namespace = marks::managed_namespace(manifest, &self.deployer);
         self.deployer.requires_namespace = !application.is_approximate;
-        if application.is_approximate {
-            self.build.opaque(Opaque::Values, Vec::new());
+        if application.may_differ() {
+            self.build.opaque(Opaque::Template, Vec::new());
         }
         for target in targets {
             match target {
                 Target::Release(release) => self.add_releases(context, [*release]),
                 Target::Directory(source) if source.is_plain() => {
                     if context.sources.reviews {
-                        source.programs().into_iter().for_each(|file| self.build.opaque(Opaque::OtherTool, vec![file]));
+                        for file in source.programs() {
+                            self.build.opaque(Opaque::OtherTool, super::other_tools::with_named_files(vec![file]));
+                        }
                     }
                     let applied: Vec<_> =
                         files.iter().filter(|file| source.applies(file.link.as_ref().unwrap_or(&file.path))).collect();

@@ -1,7 +1,7 @@
 //! Decides whether a change and the later changes to its base can affect each other.
 
 use super::edits::changed_files;
-use super::uncompared::{is_documentation, may_read, reads};
+use super::uncompared::{is_documentation, reads};
 use crate::input::files;
 use crate::inventory::{Deployer, FileState, Inventory, Tool};
 use crate::repository::{Names, Sources};
@@ -42,5 +42,5 @@ fn may_find(deployer: &Deployer, file: &Path, is_manifest: bool) -> bool {
         || deployer.tool == Tool::Flux && files::name(file) == ".sourceignore"
         || deployer.has_read(file)
         || reads(deployer, file)
-        || deployer.opaque.iter().any(|kind| may_read(*kind, is_manifest))
+        || !deployer.opaque.is_empty() && deployer.scope.covers(is_manifest)
 }

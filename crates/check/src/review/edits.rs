@@ -19,6 +19,8 @@ const VARIABLES: [&str; 5] =
 /// Everything that a change edits.
 #[derive(Default)]
 pub(crate) struct Edits<'a> {
+    /// All files of the previous and the current revision, if there are two.
+    pub snapshots: Option<[&'a Snapshot; 2]>,
     /// The files that are added, changed or deleted, with their previous and their current state.
     pub files: Vec<(&'a Path, Vec<&'a FileState>)>,
     /// The objects by the kind under which others refer to them.
@@ -51,7 +53,7 @@ pub(super) enum EditKind {
 
 impl<'a> Edits<'a> {
     pub fn new(old: Revision<'a>, new: Revision<'a>, pairing: &Pairing<'a>, snapshots: [&'a Snapshot; 2]) -> Self {
-        let mut edits = Edits { files: changed_files(snapshots), ..Edits::default() };
+        let mut edits = Edits { snapshots: Some(snapshots), files: changed_files(snapshots), ..Edits::default() };
         for (_, entry) in pairing.removed(old) {
             edits.add(entry, pairing.site(entry.deployer), ["kind".to_owned()].into(), EditKind::Removal);
         }
@@ -76,11 +78,6 @@ impl<'a> Edits<'a> {
         }
         edits.propagate(pending, derivation::find(old, new, pairing));
         edits
-    }
-
-    /// Returns whether any object differs.
-    pub(super) fn has_objects(&self) -> bool {
-        self.objects.values().flatten().any(|edit| !edit.entry.deployer.is_unreached())
     }
 
     /// Returns the edits of unknown values.

@@ -1,15 +1,15 @@
 //! Decides which parts of a change were not compared.
 //!
 //! A change counts as compared only with a proof. No build lists the inputs that matter to its unknown objects. Instead,
-//! every edit of a deployer with unknown objects counts, and so does every changed file that no build has read.
+//! every edit of a deployer with unknown objects counts, and so does every changed file that it may read.
 
 use super::edits::{Edit, EditKind, Edits, changed_fields, shares_objects};
 use super::fate::{Fate, Successors};
-use super::{Review, harmless, key, loss, volumes};
+use super::{Review, harmless, key, loss, readers, volumes};
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, type_of};
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Deployer, Entry, Extent, FileState, Interim, Opaque, Operation, Site, Tool, Update, identity};
+use crate::inventory::{Deployer, Entry, Extent, Interim, Opaque, Operation, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
 use crate::repository::fields::{list, spec_of, text};
@@ -47,16 +47,8 @@ pub(super) struct Uncompared<'a> {
     pub finding: Finding,
 }
 
-/// A deployer or a controller with an unknown part.
-struct Reader<'a> {
-    name: String,
-    site: &'a Site,
-    kind: Opaque,
-    may_delete: bool,
-}
-
 /// The severity and the message of a finding.
-type Reason = (Severity, String);
+pub(super) type Reason = (Severity, String);
 
 /// Returns everything that was not compared. A name can occur twice, and then its first and most severe reason counts.
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
@@ -75,12 +67,11 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
     }
     found.extend(of_values(successors, edits));
     found.extend(of_settings(review, successors));
-    let mut controllers =
-        Vec::from_iter(review.new.entries.iter().filter(|it| loss::may_create_data(&it.manifest.value)));
+    let controllers = review.new.entries.iter().filter(|it| it.manifest.scope.is_some());
     let pairs = review.new.entries.iter().enumerate().filter_map(|(at, new)| Some((review.previous(at)?, new)));
     let labels = |entry: &Entry<'a>| entry.manifest.value.at(&["metadata", "labels"]);
     let relabelled = Vec::from_iter(pairs.filter(|(old, new)| labels(old) != labels(new)));
-    for entry in &controllers {
+    for entry in controllers {
         let (object, site) = (&entry.manifest.value, &entry.deployer.site);
         let is_deselected = |(old, new): &(&Entry, &Entry)| {
             shares_objects(site, &new.deployer.site)
@@ -94,8 +85,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
             found.push(of_controller(entry, site));
         }
     }
-    controllers.retain(|entry| !entry.deployer.is_unused());
-    found.extend(of_files(review, successors, edits, &controllers));
+    found.extend(readers::find(review, successors, edits));
     found.sort_by_key(|uncompared| uncompared.finding.severity == Severity::Note);
     found
 }
@@ -174,9 +164,12 @@ fn of_previous<'a>(
     if old.opaque.contains(&Opaque::Clusters) && !before.iter().all(|generator| after.contains(generator)) {
         return Some(affecting(Opaque::Clusters.description(), may_delete));
     }
-    let namespaces = [old, new].map(|application| text(&application.object, &["spec", "destination", "namespace"]));
-    if namespaces[0] != namespaces[1] && namespaces.iter().all(|namespace| namespace.contains("{{")) {
-        return Some(affecting("a namespace that depends on the cluster", may_delete));
+    let is_redirected = |key: &&str| {
+        let [before, after] = [old, new].map(|application| text(&application.object, &["spec", "destination", key]));
+        before != after && [before, after].iter().all(|written| written.contains("{{"))
+    };
+    if ["name", "namespace", "server"].iter().any(is_redirected) {
+        return Some(affecting("a destination that depends on the cluster", may_delete));
     }
     let is_in_chart = |file: &Path| new.has_read(file) && !is_documentation(file);
     if old.keeps_chart_for(new) && edits.files.iter().any(|(file, _)| is_in_chart(file)) {
@@ -269,7 +262,10 @@ fn of_approximation(review: &Review, new: &Deployer) -> Option<Reason> {
     if !review.settings.require_coverage || !review.pairing.is_synced(new) {
         return None;
     }
-    let own = new.opaque.iter().find(|kind| matches!(kind, Opaque::Transformer | Opaque::Field | Opaque::Values));
+    let own = new
+        .opaque
+        .iter()
+        .find(|kind| matches!(kind, Opaque::Transformer | Opaque::Field | Opaque::Values | Opaque::Template));
     let inherited = new.doubt.filter(|doubt| {
         matches!(
             doubt,
@@ -411,132 +407,13 @@ fn of_values<'a>(successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompar
     found
 }
 
-/// Returns the changed files that an unknown part may read without naming them.
-fn of_files<'a>(
-    review: &Review<'a>,
-    successors: &Successors<'a>,
-    edits: &Edits<'a>,
-    controllers: &[&Entry<'a>],
-) -> Vec<Uncompared<'a>> {
-    let current = review.new.deployers.iter().map(|deployer| (&**deployer, &deployer.site));
-    let previous = review.old.deployers.iter().map(|deployer| (&**deployer, review.pairing.site(deployer)));
-    let deployers: Vec<_> =
-        current.chain(previous).filter(|(it, _)| !it.opaque.is_empty() && !it.is_unused()).collect();
-    let mut unknown = Vec::new();
-    for &(deployer, site) in &deployers {
-        let reader = |kind: &Opaque| Reader {
-            name: deployer.name.clone(),
-            site,
-            kind: *kind,
-            // The objects of a failed build can be deployers that prune.
-            may_delete: successors.may_delete(&deployer.name) || deployer.extent == Extent::Failed,
-        };
-        // A build that has succeeded has named all of its files.
-        let built = [Opaque::Upgrade, Opaque::Apis, Opaque::LookupOfData, Opaque::Variables, Opaque::Lookup];
-        unknown.extend(deployer.opaque.iter().filter(|kind| !built.contains(kind)).map(reader));
-    }
-    for &&Entry { manifest, deployer, .. } in controllers {
-        unknown.push(Reader {
-            name: manifest.qualified_name(),
-            site: &deployer.site,
-            kind: Opaque::Source,
-            may_delete: true,
-        });
-    }
-    let outside = review.outside_deployer().zip(review.old.entries.first()).map(|(file, old)| Reader {
-        name: format!("the deployer in {}, which is outside the checked paths,", file.name),
-        site: review.pairing.site(old.deployer),
-        kind: Opaque::Source,
-        may_delete: true,
-    });
-
-    // These can share any file with a build. That matters if the review would claim coverage, or that nothing changes.
-    let sharing = unknown.iter().find(|reader| matches!(reader.kind, Opaque::OtherTool | Opaque::Generator));
-    let sharing = sharing.filter(|_| review.settings.require_coverage || !edits.has_objects());
-
-    let mut found = Vec::new();
-    for (path, states) in &edits.files {
-        let Some(state) = states.last() else { continue };
-        let current = review.files.get(*path).map_or(&[][..], |file| &file.deployers);
-        let is_redeclared =
-            states.iter().flat_map(|state| &state.deployers).any(|deployer| !current.contains(deployer));
-        // The deployer of a root and the publisher of an artifact are unknown, and both can obey these rules.
-        let subject = match files::name(path) {
-            ".sourceignore" => Some("the files of each source that has it"),
-            _ if is_redeclared => Some("a deployer of the checked paths that is declared outside them"),
-            _ if states.iter().any(|state| state.configures_deployer) => {
-                Some("a possible input of a deployer of the checked paths that is declared outside them")
-            }
-            _ => None,
-        };
-        if let Some((subject, old)) = subject.zip(review.old.entries.first()) {
-            found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
-        }
-        if is_documentation(path)
-            || deployers.iter().any(|(it, _)| reads(it, path))
-            || controllers.iter().any(|entry| is_among(&entry.manifest.inputs, path))
-        {
-            continue;
-        }
-        let is_in_chart = || path.ancestors().any(|directory| review.has_path(&directory.join("Chart.yaml")));
-        if let Some(Reader { name, site, .. }) = outside.as_ref().filter(|_| state.is_checked && is_in_chart()) {
-            found.push(about_file(
-                state,
-                site,
-                affecting(&format!("a chart that {name} may render with other values"), true),
-            ));
-            continue;
-        }
-        if states.iter().any(|state| state.is_read) {
-            found.extend(
-                sharing.map(|it| about_file(state, it.site, (Severity::Note, format!("{} may read it too", it.name)))),
-            );
-            continue;
-        }
-        // A link can lead to a directory.
-        let is_manifest = states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
-        let risk = |reader: &&Reader| (may_read(reader.kind, is_manifest), reader.may_delete);
-        let readers = unknown.iter().chain(outside.iter().filter(|_| state.is_checked));
-        let Some(reader @ Reader { name, site, .. }) = readers.rev().max_by_key(risk) else { continue };
-        let (severity, reason) = match risk(&reader) {
-            (true, true) => (Severity::Warning, format!("{name} may read it, and delete objects that may hold data")),
-            (true, false) => (Severity::Note, format!("{name} may read it")),
-            _ if state.is_checked || is_manifest => (Severity::Note, format!("some objects of {name} are unknown")),
-            _ => continue,
-        };
-        found.push(about_file(state, site, (severity, format!("no deployed build reads this file, but {reason}"))));
-    }
-    found
-}
-
 /// Returns whether a file is among the inputs of a deployer with unknown objects, or in a directory among them.
 pub(super) fn reads(deployer: &Deployer, file: &Path) -> bool {
     is_among(&deployer.inputs, file)
 }
 
-fn is_among(inputs: &BTreeSet<PathBuf>, file: &Path) -> bool {
+pub(super) fn is_among(inputs: &BTreeSet<PathBuf>, file: &Path) -> bool {
     inputs.contains(file) || !is_documentation(file) && file.ancestors().any(|it| inputs.contains(it))
-}
-
-/// Returns whether an unknown part can read a file that its deployer does not name.
-pub(super) fn may_read(kind: Opaque, is_manifest: bool) -> bool {
-    match kind {
-        Opaque::OtherTool => true,
-        Opaque::Source | Opaque::Generator | Opaque::Field | Opaque::Values => is_manifest,
-        Opaque::Ignored
-        | Opaque::Repository
-        | Opaque::Release
-        | Opaque::Build
-        | Opaque::Defaults
-        | Opaque::Omission
-        | Opaque::Transformer
-        | Opaque::Upgrade
-        | Opaque::Apis
-        | Opaque::Variables
-        | Opaque::Lookup
-        | Opaque::LookupOfData
-        | Opaque::Clusters => false,
-    }
 }
 
 /// Returns whether a file, relative to the top of its repository, only describes that repository.
@@ -548,7 +425,7 @@ pub(super) fn is_documentation(file: &Path) -> bool {
 }
 
 /// Returns the reason for a change to an input. It is a warning if that can delete objects.
-fn affecting(description: &str, may_delete: bool) -> Reason {
+pub(super) fn affecting(description: &str, may_delete: bool) -> Reason {
     let reason = format!("the change affects {description}");
     if may_delete {
         (Severity::Warning, reason + ", and can delete objects that may hold data")
@@ -564,14 +441,6 @@ fn about<'a>(deployer: &Deployer, site: &'a Site, (severity, mut reason): Reason
         None => Finding::in_file(severity, &deployer.name, 0, reason),
     };
     Uncompared { name: deployer.name.clone(), site, finding }
-}
-
-fn about_file<'a>(FileState { name, .. }: &FileState, site: &'a Site, (severity, reason): Reason) -> Uncompared<'a> {
-    Uncompared {
-        name: name.trim_start_matches("./").to_owned(),
-        site,
-        finding: Finding::in_file(severity, name, 0, reason),
-    }
 }
 
 fn about_object<'a>(

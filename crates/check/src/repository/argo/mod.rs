@@ -166,6 +166,12 @@ impl Application {
         self.is_exact || !text.contains("{{")
     }
 
+    /// Returns whether Argo CD may get other objects or read other files than a build of this form does.
+    pub fn may_differ(&self) -> bool {
+        let is_templated = |(_, source): &(String, &Value)| json::to_string(source).contains("{{");
+        self.is_approximate || self.unknown_patch.is_some() || self.is_open && self.sources().iter().any(is_templated)
+    }
+
     /// Returns each source with its field in the spec.
     fn sources(&self) -> Vec<(String, &Value)> {
         let single = [&["spec", "source"][..], &["spec", "sourceHydrator", "drySource"]];
@@ -423,7 +429,7 @@ impl Directory {
         if is_enabled("ignoreMissingComponents")
             && let Some(components) = value.get_mut("components").and_then(Value::as_array_mut)
         {
-            components.retain(|component| component.as_str().is_some_and(|path| self.path.join(path).exists()));
+            components.retain(|component| component.as_str().is_some_and(|path| paths::may_exist(&self.path, path)));
         }
         if is_enabled("labelWithoutSelector")
             && let Some(pairs) = value.remove_at(&["commonLabels"])

@@ -221,7 +221,7 @@ impl Kustomization {
         if self.manifest.value.at(&["spec", "ignoreMissingComponents"]) == Some(&Value::Bool(true))
             && let Some(components) = value.get_mut("components").and_then(Value::as_array_mut)
         {
-            components.retain(|component| component.as_str().is_some_and(|path| directory.join(path).exists()));
+            components.retain(|component| component.as_str().is_some_and(|path| paths::may_exist(directory, path)));
         }
         Fragment { value, place: self.manifest.place.child("spec") }
     }

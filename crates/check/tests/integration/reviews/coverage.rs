@@ -58,7 +58,7 @@ fn an_object_is_not_covered_without_its_variables() {
 fn another_tool_can_share_a_file_with_a_build() {
     let (files, edited) = ([("a.yaml", CLAIM), ("other/main.jsonnet", "[]")], format!("{CLAIM}# edited"));
     expect_uncovered(&files, ("a.yaml", &CLAIM.replace("1Gi", "2Gi")));
-    assert_eq!(severities(&review(&files, &[("a.yaml", &edited)]), "may read it too"), ["note"]);
+    expect(&review(&files, &[("a.yaml", &edited)]), "not compared", false);
 }
 
 #[test]

@@ -298,5 +298,5 @@ fn a_label_of_the_cluster_puts_only_its_dependants_in_doubt() {
 fn another_label_may_select_another_namespace() {
     let set = application_set("{clusters: {}}").replace("default", "'{{metadata.labels.team}}'");
     let report = review(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)], &[("set.yaml", &set.replace("team", "env"))]);
-    assert_eq!(severities(&report, "a namespace that depends on the cluster"), ["warning"], "{report}");
+    assert_eq!(severities(&report, "a destination that depends on the cluster"), ["warning"], "{report}");
 }

@@ -26,6 +26,7 @@ mod outside;
 mod ownership;
 mod partial;
 mod prerequisites;
+mod readers;
 mod references;
 mod refusals;
 mod releases;

@@ -1,0 +1,227 @@
+//! Proves from its content that the edit of a file endangers no data, whatever reads that file.
+
+use super::edits::changed_fields;
+use super::fate::{Fate, Successors};
+use super::loss::is_at_stake;
+use super::{Review, harmless};
+use crate::input::files::{self, KUSTOMIZATIONS};
+use crate::input::origin::Origin;
+use crate::input::type_of;
+use crate::inventory::{Deployer, Entry, Snapshot};
+use crate::repository::fields::list;
+use object::{Value, map, yaml};
+use std::collections::HashSet;
+use std::path::Path;
+
+/// The fields of a kustomization that list the sources of its objects.
+const SOURCES: [&str; 3] = ["bases", "components", "resources"];
+/// The fields of a kustomization that decide the identities of all of its objects.
+const NAMING: [&str; 3] = ["namePrefix", "nameSuffix", "namespace"];
+
+/// The evidence about the files that a known build has read.
+pub(super) struct Proofs<'a> {
+    snapshots: [&'a Snapshot; 2],
+    /// The deployers of the previous and the current revision.
+    deployers: [Vec<&'a Deployer>; 2],
+    /// Their entries that can hold or deploy data, each with its status in the review.
+    at_stake: [Vec<(&'a Entry<'a>, Status)>; 2],
+    /// The addresses of the deployers that render a chart whose templates are not among the files.
+    packed: HashSet<usize>,
+}
+
+/// What the review shows for an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Status {
+    Unchanged,
+    Added,
+    Updated,
+    Deleted,
+    /// It is no longer applied. Another deployer can prune it.
+    Dropped,
+}
+
+impl<'a> Proofs<'a> {
+    pub fn new(review: &Review<'a>, successors: &Successors<'a>, snapshots: [&'a Snapshot; 2]) -> Self {
+        let has_data = |(entry, _): &(&Entry, Status)| is_at_stake(&entry.manifest.value) || entry.has_password();
+        let (mut previous, mut current) = (Vec::new(), Vec::new());
+        for (position, entry) in review.new.entries.iter().enumerate() {
+            let before = review.previous(position);
+            let status = match before.map(|before| before.manifest.value == entry.manifest.value) {
+                Some(true) => Status::Unchanged,
+                Some(false) => Status::Updated,
+                None => Status::Added,
+            };
+            previous.extend(before.map(|before| (before, status)).filter(has_data));
+            current.extend(Some((entry, status)).filter(has_data));
+        }
+        let removed = review.pairing.removed(review.old).map(|(_, entry)| {
+            match successors.fate(entry.deployer, &entry.manifest.value, false) {
+                Fate::Deleted(_) => (entry, Status::Deleted),
+                Fate::Kept | Fate::Orphaned | Fate::Unknown => (entry, Status::Dropped),
+            }
+        });
+        previous.extend(removed.filter(has_data));
+        let entries = review.old.entries.iter().chain(review.new.entries);
+        let packed = entries.filter(|entry| matches!(entry.manifest.origin, Origin::Packed { .. }));
+        Proofs {
+            snapshots,
+            deployers: [review.old, review.new].map(|revision| revision.deployers.iter().map(|it| &**it).collect()),
+            at_stake: [previous, current],
+            packed: packed.map(|entry| std::ptr::from_ref(entry.deployer).addr()).collect(),
+        }
+    }
+
+    /// Returns whether the edit of a file can delete no data in any reader, apart from what the review lists.
+    pub fn is_inert(&self, path: &Path) -> bool {
+        let versions = self.snapshots.map(|snapshot| documents(snapshot, path));
+        if let [Some(old), Some(new)] = &versions
+            && !(0..2).any(|revision| self.is_in_chart(revision, path) && is_template(path))
+        {
+            if KUSTOMIZATIONS.contains(&files::name(path)) {
+                return self.is_kustomization_inert(path, old.first(), new.first());
+            }
+            if old.iter().chain(new).all(is_object) && !(0..2).any(|revision| self.is_in_chart(revision, path)) {
+                return self.lists_changes(old, new);
+            }
+            if old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_harmless_values(old, new)) {
+                return true;
+            }
+        }
+        self.has_inert_builds(path, true)
+    }
+
+    /// Returns whether the review shows the change of each object of a plain manifest that can hold or deploy data.
+    fn lists_changes(&self, old: &[Value], new: &[Value]) -> bool {
+        let identity =
+            |object: &'_ Value| (type_of(object).2.to_owned(), object.namespace().to_owned(), object.name().to_owned());
+        old.iter().filter(|before| !new.contains(before)).all(|before| {
+            let after = new.iter().find(|after| identity(after) == identity(before));
+            let wanted = if after.is_some() { Status::Updated } else { Status::Deleted };
+            !is_at_stake(before) && !after.is_some_and(is_at_stake)
+                || after.is_some_and(|after| changed_fields(before, after).is_empty())
+                || self.at_stake[0].iter().any(|(entry, status)| *status == wanted && is_built_from(entry, before))
+        })
+    }
+
+    fn is_kustomization_inert(&self, path: &Path, old: Option<&Value>, new: Option<&Value>) -> bool {
+        // The files that it lists are edits of their own.
+        let Some(old) = old else { return self.has_inert_builds(path, true) };
+        let new = new.unwrap_or(&Value::Null);
+        let directory = path.parent().unwrap_or(path);
+        let exists = |entry: &Value| {
+            let listed = crate::repository::clean_path(&directory.join(entry.as_str().unwrap_or_default()));
+            let [before, after] = self.snapshots.map(|snapshot| files_below(snapshot, &listed).next().is_some());
+            after || !before
+        };
+        let keeps =
+            |key: &&str| list(old, &[key]).iter().all(|entry| list(new, &[key]).contains(entry) || !exists(entry));
+        let keeps_objects = SOURCES.iter().all(keeps) && NAMING.iter().all(|key| old.get(key) == new.get(key));
+        let is_of_list =
+            |field: &String| ["images", "resources"].iter().any(|key| field.split(['.', '[']).next() == Some(key));
+        // Another kustomization of a known build can make up for a lost entry, which then shows no difference.
+        keeps_objects && changed_fields(old, new).iter().all(is_of_list) || self.has_inert_builds(path, keeps_objects)
+    }
+
+    /// Returns whether the builds that have read a file have nothing that can hold or deploy data. With `allows_data`, they
+    /// may have such objects if they leave out none, and if the review has the same result for any deployer.
+    fn has_inert_builds(&self, path: &Path, allows_data: bool) -> bool {
+        let builds = (0..2).flat_map(|revision| self.deployers[revision].iter().map(move |it| (revision, *it)));
+        let builds = Vec::from_iter(builds.filter(|(_, deployer)| deployer.has_read(path)));
+        let is_inert = |&(revision, deployer): &(usize, &Deployer)| {
+            let own = self.at_stake[revision].iter().filter(|(entry, _)| std::ptr::eq(entry.deployer, deployer));
+            let own = Vec::from_iter(own);
+            let is_shown = |object: &Value| own.iter().any(|(entry, _)| is_built_from(entry, object));
+            let snapshot = self.snapshots[revision];
+            let hides_data = |file: &Path| match self.is_in_chart(revision, file) {
+                true => may_render_data(file, snapshot.get(file).and_then(|state| state.text.as_deref())),
+                false => {
+                    let written = documents(snapshot, file).unwrap_or_default();
+                    written.iter().any(|object| is_object(object) && is_at_stake(object) && !is_shown(object))
+                }
+            };
+            !self.packed.contains(&std::ptr::from_ref(deployer).addr())
+                && own.iter().all(|(_, status)| allows_data && *status != Status::Dropped)
+                && !deployer.files.iter().flat_map(|path| files_below(snapshot, path)).any(hides_data)
+        };
+        !builds.is_empty() && builds.iter().all(is_inert)
+    }
+
+    fn is_in_chart(&self, revision: usize, file: &Path) -> bool {
+        file.ancestors().skip(1).any(|directory| self.snapshots[revision].contains_key(&directory.join("Chart.yaml")))
+    }
+}
+
+fn files_below<'s>(snapshot: &'s Snapshot, path: &'s Path) -> impl Iterator<Item = &'s Path> {
+    snapshot.range(path.to_owned()..).map(|(file, _)| file.as_path()).take_while(move |file| file.starts_with(path))
+}
+
+/// Returns the documents of a file, or `None` if they are unknown. An absent file has none.
+fn documents(snapshot: &Snapshot, path: &Path) -> Option<Vec<Value>> {
+    let Some(state) = snapshot.get(path) else { return Some(Vec::new()) };
+    let parsed = yaml::parse_all(state.text.as_ref()?.as_bytes()).ok()?;
+    Some(parsed.into_iter().map(|(document, _)| document).filter(|document| !document.is_null()).collect())
+}
+
+/// Returns whether two versions of some settings differ only in fields such as images and compute resources.
+fn has_harmless_values(old: &Value, new: &Value) -> bool {
+    // Unlike in an object, no top-level key is special. A nested version can be that of a chart.
+    let is_harmless =
+        |field: &String| harmless::allows_any_value(&format!("values.{field}")) && !field.ends_with(".version");
+    changed_fields(old, new).iter().all(|field| !field.is_empty() && is_harmless(field))
+}
+
+fn is_object(document: &Value) -> bool {
+    let (group, version, kind) = type_of(document);
+    group != "kustomize.config.k8s.io" && ![version, kind, document.name()].contains(&"") && version != "builtin"
+}
+
+/// Returns whether an entry is the result of a written object.
+fn is_built_from(entry: &Entry, written: &Value) -> bool {
+    let base = match &entry.manifest.origin {
+        Origin::Kustomize { base, .. } => base,
+        Origin::File | Origin::Helm { .. } | Origin::Packed { .. } => &entry.manifest.value,
+    };
+    let is_same = |object: &Value| (type_of(object).2, object.name()) == (type_of(written).2, written.name());
+    is_same(base) || is_same(&entry.manifest.value)
+}
+
+fn is_template(file: &Path) -> bool {
+    file.iter().any(|step| step == "templates")
+}
+
+/// Returns whether a file of a chart can yield an object that holds or deploys data, with any values.
+fn may_render_data(file: &Path, text: Option<&str>) -> bool {
+    let name = files::name(file);
+    match text {
+        _ if files::has_extension(file, &["tgz"]) => true,
+        Some(text) if name == "Chart.yaml" => text.contains("dependencies"),
+        _ if !is_template(file) || name == "NOTES.txt" => name == "requirements.yaml",
+        None => true,
+        // Helm renders nothing from such a file, but a template can include its objects.
+        Some(text) if name.starts_with('_') => text.lines().any(|line| line.trim_start().starts_with("kind:")),
+        Some(text) => text.split("\n---").any(may_be_data),
+    }
+}
+
+/// Like [`may_render_data`], for one document of a template.
+fn may_be_data(template: &str) -> bool {
+    let values = |key: &'static str| {
+        template.lines().filter_map(move |line| Some(line.strip_prefix(key)?.trim_matches([' ', '"', '\'', '\r'])))
+    };
+    let is_stateless = |kind: &str| {
+        let is_built_in = |version| !is_at_stake(&map! { "apiVersion" => version, "kind" => kind }.into());
+        // The fields of these kinds decide whether they have data.
+        !["List", "StatefulSet"].contains(&kind) && !kind.contains("{{") && values("apiVersion:").any(is_built_in)
+    };
+    let is_silent = |line: &str| {
+        let action = line.trim().strip_prefix("{{").map(|action| action.trim_start_matches(['-', ' ']));
+        let keywords = ["$", "/*", "else", "end", "if ", "range ", "with "];
+        action.map_or(line.trim().is_empty() || line.starts_with(['#', '-']), |it| {
+            keywords.iter().any(|word| it.starts_with(word))
+        })
+    };
+    match values("kind:").next() {
+        Some(_) => !values("kind:").all(is_stateless),
+        None => !template.lines().all(is_silent),
+    }
+}

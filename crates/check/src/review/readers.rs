@@ -1,0 +1,135 @@
+//! Finds the changed files that an unknown part may read without naming them.
+//!
+//! The build of a file proves nothing about its other readers, which can use other values or patches.
+
+use super::Review;
+use super::edits::Edits;
+use super::fate::Successors;
+use super::inert::Proofs;
+use super::uncompared::{Reason, Uncompared, affecting, is_among, is_documentation};
+use crate::finding::{Finding, Severity};
+use crate::input::files;
+use crate::inventory::{Entry, Extent, FileState, Scope, Site};
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// A deployer or a controller with an unknown part.
+struct Reader<'a> {
+    name: String,
+    site: &'a Site,
+    /// An edit of these files is reported for the reader itself.
+    inputs: &'a BTreeSet<PathBuf>,
+    scope: Scope,
+    may_delete: bool,
+    /// Whether it has objects that were not built at all.
+    is_incomplete: bool,
+}
+
+/// Returns the changed files whose effects are unknown.
+pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
+    static NO_INPUTS: BTreeSet<PathBuf> = BTreeSet::new();
+    let Some(snapshots) = edits.snapshots else { return Vec::new() };
+    let unknown = unknown_readers(review, successors);
+    let outside = review.outside_deployer().zip(review.old.entries.first()).map(|(file, old)| Reader {
+        name: format!("the deployer in {}, which is outside the checked paths,", file.name),
+        site: review.pairing.site(old.deployer),
+        inputs: &NO_INPUTS,
+        scope: Scope::Manifests,
+        may_delete: true,
+        is_incomplete: true,
+    });
+    let proofs = LazyCell::new(|| Proofs::new(review, successors, snapshots));
+    // A proof is about data. It does not validate the objects that another tool makes from a file.
+    let accepts_proofs =
+        !review.settings.require_coverage || unknown.iter().all(|reader| reader.scope != Scope::Everything);
+    let mut found = Vec::new();
+    for (path, states) in &edits.files {
+        let Some(state) = states.last() else { continue };
+        if let Some((subject, old)) = subject_of(review, path, states).zip(review.old.entries.first()) {
+            found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
+        }
+        let (named_by, others): (Vec<_>, Vec<_>) = unknown.iter().partition(|reader| is_among(reader.inputs, path));
+        if is_documentation(path) || named_by.iter().any(|reader| reader.may_delete) {
+            continue;
+        }
+        let outside = outside.as_ref().filter(|_| state.is_checked);
+        let is_in_chart = || path.ancestors().any(|directory| review.has_path(&directory.join("Chart.yaml")));
+        if let Some(Reader { name, site, .. }) = outside.filter(|_| is_in_chart()) {
+            let subject = format!("a chart that {name} may render with other values");
+            found.push(about_file(state, site, affecting(&subject, true)));
+            continue;
+        }
+        let is_read = states.iter().any(|state| state.is_read);
+        // A link can lead to a directory.
+        let is_manifest = is_read || states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
+        let risk = |reader: &&Reader| (reader.scope.covers(is_manifest), reader.may_delete);
+        // A deployer outside the checked paths is reported for the files that it names.
+        let others = others.into_iter().filter(|reader| reader.is_incomplete || reader.scope.covers(is_manifest));
+        let readers = others.chain(outside.filter(|_| !is_read));
+        let Some(reader @ Reader { name, site, .. }) = readers.rev().max_by_key(risk) else { continue };
+        let is_named = !named_by.is_empty();
+        let (severity, reason) = match risk(&reader) {
+            (true, _) if is_read && accepts_proofs && proofs.is_inert(path) => continue,
+            (true, true) => (Severity::Warning, format!("{name} may read it, and delete objects that may hold data")),
+            (true, false) if !is_named => (Severity::Note, format!("{name} may read it")),
+            _ if is_read || is_named => continue,
+            _ if state.is_checked || is_manifest => (Severity::Note, format!("some objects of {name} are unknown")),
+            _ => continue,
+        };
+        let known = match is_read || is_named {
+            true => "the known builds of this file are compared",
+            false => "no deployed build reads this file",
+        };
+        found.push(about_file(state, site, (severity, format!("{known}, but {reason}"))));
+    }
+    found
+}
+
+/// Returns the deployers and the controllers of both revisions that have an unknown part.
+fn unknown_readers<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Reader<'a>> {
+    let current = review.new.deployers.iter().map(|deployer| (&**deployer, &deployer.site));
+    let previous = review.old.deployers.iter().map(|deployer| (&**deployer, review.pairing.site(deployer)));
+    let deployers = current.chain(previous).filter(|(it, _)| !it.opaque.is_empty() && !it.is_unused());
+    let deployers = deployers.map(|(deployer, site)| Reader {
+        name: deployer.name.clone(),
+        site,
+        inputs: &deployer.inputs,
+        scope: deployer.scope,
+        // The objects of a failed build can be deployers that prune.
+        may_delete: successors.may_delete(&deployer.name) || deployer.extent == Extent::Failed,
+        is_incomplete: deployer.opaque.iter().any(|kind| !kind.follows_rendering()),
+    });
+    let current = review.new.entries.iter().map(|entry| (entry, &entry.deployer.site));
+    let previous = review.old.entries.iter().map(|entry| (entry, review.pairing.site(entry.deployer)));
+    let controllers = current.chain(previous).filter_map(|(Entry { manifest, deployer, .. }, site)| {
+        // Something outside the repository may apply a leftover.
+        let scope = manifest.scope.filter(|scope| *scope != Scope::Inputs || !deployer.is_unused())?;
+        let name = manifest.qualified_name();
+        Some(Reader { name, site, inputs: &manifest.inputs, scope, may_delete: true, is_incomplete: true })
+    });
+    deployers.chain(controllers).collect()
+}
+
+/// Describes the unknown thing that a file configures, if there is one.
+fn subject_of(review: &Review, path: &Path, states: &[&FileState]) -> Option<&'static str> {
+    let current = review.files.get(path).map_or(&[][..], |file| &file.deployers);
+    let is_redeclared = states.iter().flat_map(|state| &state.deployers).any(|deployer| !current.contains(deployer));
+    // The deployer of a root and the publisher of an artifact are unknown, and both can obey these rules.
+    match files::name(path) {
+        ".sourceignore" => Some("the files of each source that has it"),
+        _ if is_redeclared => Some("a deployer of the checked paths that is declared outside them"),
+        _ if states.iter().any(|state| state.configures_deployer) => {
+            Some("a possible input of a deployer of the checked paths that is declared outside them")
+        }
+        _ => None,
+    }
+}
+
+fn about_file<'a>(FileState { name, .. }: &FileState, site: &'a Site, (severity, reason): Reason) -> Uncompared<'a> {
+    Uncompared {
+        name: name.trim_start_matches("./").to_owned(),
+        site,
+        finding: Finding::in_file(severity, name, 0, reason),
+    }
+}

@@ -1,0 +1,184 @@
+//! Files that an unknown part may read, although a known build reads them too.
+
+use super::*;
+
+const REMOTES: (&str, &str) = (".git/config", "[remote \"origin\"]\nurl = https://git.example/fleet.git\n");
+const VALUES: &str = "{persistent: false, claim: data, image: 'web:1'}";
+const MAY_READ: &str = "may read it, and delete";
+
+fn application(name: &str, source: &str) -> String {
+    let named = APPLICATION.replace("name: shop", &format!("name: {name}"));
+    named.replace("repoURL: git, path: apps", &format!("repoURL: 'https://git.example/fleet.git', {source}"))
+}
+
+fn optional_claim() -> String {
+    let claim = CLAIM.replace("name: data", "name: '{{ .Values.claim }}'");
+    format!(
+        "{{{{- if .Values.persistent }}}}\n{claim}{{{{- end }}}}\n---\n{CONFIG_MAP}data: {{a: '{{{{ .Values.image }}}}'}}\n"
+    )
+}
+
+/// Reviews new defaults for a chart that an Application deploys with its own, beside another object.
+fn review_chart(template: &str, other: &str, values: &str) -> String {
+    let known = application("dev", "path: chart");
+    let chart = [CHART, (TEMPLATE, template), ("chart/values.yaml", VALUES)];
+    let files = [REMOTES, ("argo/dev.yaml", &known), ("argo/other.yaml", other), ("prod/a.txt", "")];
+    review(&[&chart[..], &files].concat(), &[("chart/values.yaml", values)])
+}
+
+fn remote_chart(source: &str) -> String {
+    REMOTE.replace("chart: db,", &format!("chart: db, helm: {{valuesObject: {{source: {source}}}}},"))
+}
+
+fn custom(spec: &str) -> String {
+    format!("{{apiVersion: example.com/v1, kind: Bundle, metadata: {{name: prod}}, spec: {spec}}}")
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_reader_needs_a_proof_that_it_is_confined() {
+    let renamed = "{persistent: false, claim: store, image: 'web:2'}";
+    for (other, is_unknown) in [
+        (application("prod", "path: prod, plugin: {name: helmfile}"), true),
+        (remote_chart("{repoURL: 'https://git.example/fleet.git'}"), true),
+        (remote_chart("{kind: GitRepository, name: flux-system}"), true),
+        (remote_chart("{kind: GitRepository, version: v1}"), false),
+        (remote_chart("{repoURL: 'https://git.example/other.git'}"), false),
+        (custom("{repo: 'https://git.example/fleet.git', paths: [prod]}"), true),
+        (custom("{repo: 'https://git.example/other.git', paths: [prod]}"), false),
+        (custom("{charts: [{url: 'gitrepository://flux-system/flux-system/chart'}]}"), true),
+        (custom("{object: {source: {repoURL: 'git@git.example:fleet.git', path: chart}}}"), true),
+        (custom("{chart: db, repo: 'https://charts.example'}"), false),
+    ] {
+        let report = review_chart(&optional_claim(), &other, renamed);
+        assert_eq!(severities(&report, "not compared") == ["warning"], is_unknown, "{other}: {report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_content_of_a_chart_or_an_edit_can_prove_it_harmless() {
+    let plugin = application("prod", "path: prod, plugin: {name: helmfile}");
+    let renamed = VALUES.replace("data", "store");
+    for (template, values, is_unknown) in [
+        (optional_claim(), VALUES.replace("web:1", "web:2"), false),
+        (CONFIG_MAP.to_owned(), renamed.clone(), false),
+        (format!("{CONFIG_MAP}---\n{{{{ with .Values.extra }}}}\n{{{{ toYaml . }}}}\n{{{{ end }}}}"), renamed, true),
+    ] {
+        expect(&review_chart(&template, &plugin, &values), MAY_READ, is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_known_build_cannot_vouch_for_a_claim_that_it_hides_or_keeps() {
+    let known = application("dev", "path: dev");
+    let plugin = application("prod", "path: prod, plugin: {name: sops}");
+    let deletion =
+        "patches: [{patch: '{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, $patch: delete}'}]";
+    let [plain, hiding] = ["", deletion].map(|patches| format!("resources: [../base]\n{patches}"));
+    let [renamed, bumped] =
+        [CLAIM.replace("name: data", "name: store"), DEPLOYMENT.replace("image: web", "image: next")];
+    let base = |fields: &'static str| ("base/kustomization.yaml", fields);
+    let moved = [base("resources: [web.yaml]"), ("dev/kustomization.yaml", "resources: [../base, ../base/claim.yaml]")];
+    let cases: [(&str, &Files, bool); 6] = [
+        (&hiding, &[("base/web.yaml", &bumped)], false),
+        (&hiding, &[base("{resources: [web.yaml, claim.yaml], images: [{name: web, newTag: b}]}")], false),
+        (&hiding, &[base("{resources: [web.yaml, claim.yaml], commonAnnotations: {a: b}}")], true),
+        (&plain, &[base("{resources: [web.yaml, claim.yaml], commonAnnotations: {a: b}}")], false),
+        (
+            &hiding,
+            &[("base/claim.yaml", &renamed), ("dev/kustomization.yaml", &hiding.replace("data}", "store}"))],
+            true,
+        ),
+        (&plain, &moved, true),
+    ];
+    for (overlay, edits, is_unknown) in cases {
+        let files = [
+            REMOTES,
+            ("argo/dev.yaml", &known),
+            ("argo/prod.yaml", &plugin),
+            ("prod/a.txt", ""),
+            ("dev/kustomization.yaml", overlay),
+            base("resources: [web.yaml, claim.yaml]"),
+            ("base/web.yaml", DEPLOYMENT),
+            ("base/claim.yaml", CLAIM),
+        ];
+        let report = review(&files, edits);
+        assert_eq!(report.contains(MAY_READ), is_unknown, "{edits:?}: {report}");
+    }
+}
+
+#[test]
+fn a_program_depends_on_the_manifests_that_it_imports() {
+    let [known, program] = [application("dev", "path: dev"), application("prod", "path: prod")];
+    let files = [
+        ("argo/dev.yaml", &*known),
+        ("argo/prod.yaml", &program),
+        ("dev/a.yaml", CONFIG_MAP),
+        ("prod/main.jsonnet", "std.parseYaml(importstr '../dev/a.yaml')"),
+    ];
+    let report = review(&files, &[("dev/a.yaml", &format!("{CONFIG_MAP}data: {{claim: store}}"))]);
+    assert!(severities(&report, "not compared").contains(&"warning".to_owned()), "{report}");
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_application_without_its_template_patch_is_approximate() {
+    let patch =
+        "goTemplate: true, templatePatch: '{{ if eq .metadata.labels.env \"prod\" }}spec: {}{{ end }}', generators:";
+    for generator in ["{clusters: {}}", "{plugin: {configMapRef: {name: tenants}}}"] {
+        let set = application_set(generator).replace("{{name}}", "{{.name}}").replace("generators:", patch);
+        let set = set.replace("path: apps", "path: chart, helm: {valuesObject: {size: 1}}");
+        let template = optional_claim();
+        let files = [("set.yaml", &*set), CHART, (TEMPLATE, &template), ("chart/values.yaml", VALUES)];
+        let edits =
+            [("chart/values.yaml", VALUES.replace("data", "store")), ("set.yaml", set.replace("size: 1", "size: 2"))];
+        for (file, text) in &edits {
+            let report = review(&files, &[(file, text)]);
+            assert_eq!(
+                severities(&report, "template cannot be evaluated"),
+                ["warning"],
+                "{generator} {file}: {report}"
+            );
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unknown_component_can_be_any_directory() {
+    for ignores in [false, true] {
+        let options = format!("path: ./base\n  components: ['../parts/${{V}}']\n  ignoreMissingComponents: {ignores}");
+        let child = FLUX.replace("name: apps", "name: db").replace("path: ./apps", &options);
+        let component = "{apiVersion: kustomize.config.k8s.io/v1alpha1, kind: Component, resources: [a.yaml]}";
+        let parts =
+            [("base/a.yaml", DEPLOYMENT), ("parts/disk/kustomization.yaml", component), ("parts/disk/a.yaml", CLAIM)];
+        let files = [&with_variables(&child)[..], &parts].concat();
+        let report = review(&files, &[("parts/disk/a.yaml", &CLAIM.replace("name: data", "name: store"))]);
+        assert_eq!(severities(&report, MAY_READ), ["warning"], "{report}");
+        expect(&super::partial::check(&files), "\"severity\":\"error\"", false);
+    }
+}
+
+#[test]
+fn an_edit_of_a_templated_destination_is_unknown() {
+    for key in ["name", "server"] {
+        let [old, new] = ["primary", "standby"].map(|label| {
+            let destination = format!("destination: {{{key}: '{{{{metadata.labels.{label}}}}}'");
+            application_set("{clusters: {}}").replace("destination: {name: '{{name}}'", &destination)
+        });
+        let report = review(&[("set.yaml", &old), ("apps/a.yaml", CLAIM)], &[("set.yaml", &new)]);
+        assert_eq!(severities(&report, "a destination that depends on the cluster"), ["warning"], "{report}");
+    }
+}
+
+#[test]
+fn a_template_error_does_not_quote_helm_values() {
+    let set = application_set("{list: {elements: [{name: a}]}}").replace("{{name}}", "{{.name}}");
+    let set = set.replace("generators:", "goTemplate: true, generators:");
+    let set = set.replace("path: apps", "path: apps, helm: {valuesObject: {password: '{{hunter2hunter2}}'}}");
+    let report = super::partial::check(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)]);
+    expect(&report, "failed to generate Applications", true);
+    expect(&report, "hunter2", false);
+}
