@@ -164,11 +164,11 @@ fn of_previous<'a>(
     if old.opaque.contains(&Opaque::Clusters) && !before.iter().all(|generator| after.contains(generator)) {
         return Some(affecting(Opaque::Clusters.description(), may_delete));
     }
-    let is_redirected = |key: &&str| {
-        let [before, after] = [old, new].map(|application| text(&application.object, &["spec", "destination", key]));
-        before != after && [before, after].iter().all(|written| written.contains("{{"))
-    };
-    if ["name", "namespace", "server"].iter().any(is_redirected) {
+    let destination = |key| [old, new].map(|application| text(&application.object, &["spec", "destination", key]));
+    let is_redirected = |[before, after]: [&str; 2]| before != after && (before.contains("{{") || after.contains("{{"));
+    let [names, servers, namespaces] = ["name", "server", "namespace"].map(destination);
+    let clusters = [0, 1].map(|index| if names[index].is_empty() { servers[index] } else { names[index] });
+    if is_redirected(clusters) || is_redirected(namespaces) && namespaces.iter().all(|it| it.contains("{{")) {
         return Some(affecting("a destination that depends on the cluster", may_delete));
     }
     let is_in_chart = |file: &Path| new.has_read(file) && !is_documentation(file);

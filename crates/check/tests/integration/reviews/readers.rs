@@ -174,6 +174,14 @@ fn an_edit_of_a_templated_destination_is_unknown() {
 }
 
 #[test]
+fn a_label_may_name_another_cluster_than_the_selected_one() {
+    let old = application_set("{clusters: {}}");
+    let new = old.replace("destination: {name: '{{name}}'", "destination: {server: '{{metadata.labels.other}}'");
+    let report = review(&[("set.yaml", &old), ("apps/a.yaml", CLAIM)], &[("set.yaml", &new)]);
+    assert_eq!(severities(&report, "a destination that depends on the cluster"), ["warning"], "{report}");
+}
+
+#[test]
 fn a_template_error_does_not_quote_helm_values() {
     let set = application_set("{list: {elements: [{name: a}]}}").replace("{{name}}", "{{.name}}");
     let set = set.replace("generators:", "goTemplate: true, generators:");
