@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `cleans-up-job`, `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
+It is correct unless its arguments name some of the planted bugs. `awaits-dependent`, `cleans-up-job`, `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
 `injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `suspends`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
@@ -55,6 +55,8 @@ def reconcile(database: Json) -> None:
         is_deleted = "deletionTimestamp" in database["metadata"]
         finalizers = [] if is_deleted and not database["spec"].get("protected") else ["example.com/db"]
         if is_deleted and "leaks-lock" in BUGS and locks.setdefault(name, uid) != uid:
+            return
+        if is_deleted and "awaits-dependent" in BUGS and name == "db" and find(f"{DATABASES}/other"):
             return
         if "counts-members" in BUGS:
             largest[uid] = max(largest.get(uid, 0), database["spec"]["replicas"])
@@ -182,6 +184,23 @@ def reconcile(database: Json) -> None:
         template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec}, tolerated=409)
+    if "evicts" in BUGS or "zero-by-default" in BUGS:
+        for old_pod in json.load(send("GET", PODS))["items"] if "evicts" in BUGS and uid not in reconciled else []:
+            eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": old_pod["metadata"]["name"]}}
+            send("POST", f"{PODS}/{old_pod['metadata']['name']}/eviction", eviction)
+        template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}
+        spec = {"replicas": database.get("spec", {}).get("replicas", 0), "selector": {"matchLabels": {"app": name}}, "template": template}
+        if not (current := find(f"{DEPLOYMENTS}/{name}")):
+            send("POST", DEPLOYMENTS, {"metadata": {"name": name, "ownerReferences": [owner]}, "spec": spec})
+        elif current["spec"]["replicas"] != spec["replicas"]:
+            send("PUT", f"{DEPLOYMENTS}/{name}", current | {"spec": spec})
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": True}}, tolerated=409)
+    if "rekeys" in BUGS and uid not in reconciled:
+        send("POST", CLAIMS, {"metadata": {"name": name}, "spec": CLAIM_SPEC}, tolerated=409)
+        stored = find(f"{SECRETS}/{name}").get("metadata", {})
+        if stored.get("labels") != {"uid": uid}:
+            secret = {"metadata": {"name": name, "labels": {"uid": uid}}, "stringData": {"password": os.urandom(12).hex()}}
+            send("PUT" if stored else "POST", f"{SECRETS}/{name}" if stored else SECRETS, secret)
     if "unschedulable" in BUGS or "forgets-account" in BUGS:
         pod: Json = {"containers": [{"name": "db", "image": "db"}]}
         if "unschedulable" in BUGS:
@@ -341,7 +360,9 @@ def report_external_work(database: Json) -> None:
     """Writes only a finalizer and a status, as the operator of an external system does."""
     path = f"{DATABASES}/{database['metadata']['name']}"
     status = {"conditions": [{"type": "Synced", "status": str("fails" not in BUGS), "message": "the account is unknown"}]}
-    if "finalizers" not in database["metadata"]:
+    if "deletionTimestamp" in database["metadata"]:
+        send("PUT", path, database | {"metadata": database["metadata"] | {"finalizers": None}})
+    elif "finalizers" not in database["metadata"]:
         send("PUT", path, database | {"metadata": database["metadata"] | {"finalizers": ["example.com/external"]}})
     elif "silent" not in BUGS and database.get("status") != status:
         send("PUT", f"{path}/status", database | {"status": status})

@@ -171,7 +171,7 @@ def test_a_replay_file_keeps_pods_pending(work: Path) -> None:
 
 def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> None:
     report = json.loads(inject(work, 2, "external fails", {"type": "restart"}, "-ojson", "--pending-pods"))
-    assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready", "unverified"], report
+    assert [doubt["limit"] for doubt in report["doubts"]] == ["never-ready"], report
     expect(report["doubts"][0]["message"], "never became ready (the account is unknown)")
 
 
@@ -1095,6 +1095,29 @@ def test_an_invariant_holds_in_the_recreation_of_the_deletion_oracle(work: Path)
     invariant = "--invariant=ConfigMap: !('again' in object.data)"
     output = explore(work, 1, "--operator=./settings.py marks-recreation", "--oracle=deletion", invariant, "small.yaml").stdout
     expect(output, "is violated", "without any fault", "step 3: small.yaml")
+
+
+def test_an_eviction_stops_pods(work: Path) -> None:
+    expect(inject(work, 1, "evicts", {"type": "restart"}), "Pod default/db-* is deleted")
+
+
+def test_an_absent_number_that_stops_every_pod_is_no_result(work: Path) -> None:
+    result = explore(work, 2, "--operator=./settings.py zero-by-default", "--edits=3", "small.yaml")
+    expect(result.stderr, "Deployment default/db is left without a ready Pod", "(without spec)")
+
+
+def test_a_password_that_a_probe_loses_is_no_result(work: Path) -> None:
+    scenario = {"operator": "./settings.py rekeys", "steps": ["small.yaml"]}
+    case = {"perturbation": {"step": 1, "fault": {"type": "downtime"}}, "checks": {"oracles": ["history"]}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario} | case))
+    expect(explore(work, 2, f"--replay={work}/replay").stderr, "data may be lost: Secret default/db gets a new value")
+
+
+def test_a_finalizer_may_wait_for_the_next_deletion(work: Path) -> None:
+    other = work / "other.yaml"
+    other.write_text((HERE / "small.yaml").read_text().replace("name: db", "name: other"))
+    steps = [str(other), "small.yaml", "delete:small.yaml", f"delete:{other}"]
+    check_history(work, 0, "finalizes awaits-dependent", *steps)
 
 
 def test_a_replay_ends_with_a_probe(work: Path) -> None:

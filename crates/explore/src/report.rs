@@ -171,7 +171,9 @@ fn excerpt(run: &Recording, has_trigger: bool) -> Vec<String> {
     let affected = run.symptoms.first().and_then(Symptom::object);
     let name = affected.and_then(|id| pattern::parse(&id.name).ok());
     let is_affected = |id: &Id| {
-        affected.iter().all(|it| it.kind == id.kind) && name.iter().all(|it| id.name.is_empty() || it.matches(&id.name))
+        let has_name = name.iter().all(|it| id.name.is_empty() || it.matches(&id.name));
+        affected.iter().all(|it| it.kind == id.kind) && has_name
+            || id.is_workload() && run.symptoms.first() == Some(&Symptom::stopped_pods(id.clone()))
     };
     let fault = run.history.iter().position(|line| line.topic == Topic::Fault).unwrap_or_default();
     let relevant = run.history.iter().enumerate().filter(|(index, line)| match &line.topic {

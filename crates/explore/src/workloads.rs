@@ -37,6 +37,13 @@ pub(crate) fn stalled(states: &[Checkpoint]) -> BTreeSet<&Id> {
     histories.into_iter().filter(|(_, history)| !is_sound(history)).map(|(id, _)| id).collect()
 }
 
+/// Returns the workloads that have asked for Pods in one state, and for none in another.
+pub(crate) fn scaled_to_zero<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet<&'a Id> {
+    let has_run = |id: &Id| before.objects.iter().any(|old| old.id == *id && old.desired_pods() > 0);
+    let idle = after.objects.iter().filter(|object| object.id.is_workload() && object.desired_pods() == 0);
+    idle.map(|object| &object.id).filter(|id| has_run(id)).collect()
+}
+
 /// Returns whether something that is checked after each step starts to hold at some step, and then holds for good.
 fn is_sound(history: &[bool]) -> bool {
     history.is_sorted() && history.contains(&true)

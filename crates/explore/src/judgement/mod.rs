@@ -136,7 +136,7 @@ impl Transition<'_> {
 mod tests {
     use super::*;
     use crate::perturbation::Point;
-    use crate::state::{Object, Rules};
+    use crate::state::{Object, Rules, Version};
     use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::{Value, json};
 
@@ -270,6 +270,17 @@ mod tests {
     }
 
     #[test]
+    fn a_scale_down_excuses_no_fewer_replicas() {
+        let reference = run("Deployment:spec.replicas=3 > Deployment:spec.replicas=2 stop", 1);
+        let baseline = Baseline::new(&[&reference], None);
+        for (fewest, expected) in [(2, 0), (1, 1)] {
+            let object = run(&format!("Deployment:spec.replicas={fewest}"), 1)[0].objects[0].clone();
+            let actual = Checkpoint { versions: vec![Version { object, exists: true }], ..reference[1].clone() };
+            assert_eq!(baseline.stopped(1..2, &actual).len(), expected, "{fewest}");
+        }
+    }
+
+    #[test]
     fn a_claim_that_returns_after_its_resource_is_deleted_may_be_missing() {
         let set = "StatefulSet:spec.volumeClaimTemplates.0.metadata.name=data";
         let (of_set, other) =
@@ -359,6 +370,9 @@ mod tests {
             ("Db:status.repairs=0", "Db:status.repairs=1", Weight::Hint),
             ("Db:spec.peer=node-1", "Db:spec.peer=node-2", Weight::Hint),
             ("Db:spec.peer=node-timeout;old", "Db:spec.peer=node-timeout;new", Weight::Harm),
+            ("Db:spec.peer=db-node-1", "Db:spec.peer=db-node-2", Weight::Harm),
+            ("Db:spec.peer=node-1;node-2", "Db:spec.peer=node-1", Weight::Harm),
+            ("Db:spec.peer=198.51.100.2:80", "Db:spec.peer=198.51.100.3:80", Weight::Hint),
             ("Db:spec.peer=a", "Db:spec.peer=", Weight::Harm),
             ("ConfigMap:data.id=#1", "ConfigMap:data.id=#2", Weight::Expected),
             ("", "Job:spec.v=1", Weight::Doubt),

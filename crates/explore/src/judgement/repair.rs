@@ -6,10 +6,13 @@ use crate::evidence::is_setback;
 use crate::inputs;
 use crate::perturbation::Fault;
 use crate::state::{Id, Losses, Symptom, is_within};
+use regex::Regex;
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
-/// The starts of the names, zones and addresses of the simulated nodes. A new Pod can be placed on any of them.
-const PLACEMENTS: [&str; 3] = ["node-", "zone-", "198.51."];
+/// Matches the name, the zone or the address of a simulated node. A new Pod can be placed on any of them.
+static PLACEMENT: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(r"(^|[^\w-])node-\d+\b|\bzone-[abc]\b|\b198\.51\.\d+\.\d+").ok());
 
 /// A transition that repairs a child, or one of the steps after it.
 pub(super) struct Repair<'a> {
@@ -109,8 +112,6 @@ fn lacks_trace(transition: &Transition<'_>, difference: &Symptom) -> bool {
 /// Returns whether two values differ only in the nodes that they refer to.
 pub(super) fn is_placement(difference: &Symptom) -> bool {
     let Symptom::Field { actual: Some(actual), expected: Some(expected), .. } = difference else { return false };
-    let names_node = |text: &str| PLACEMENTS.iter().any(|start| text.contains(start));
-    let [own, usual] = [actual, expected]
-        .map(|text| BTreeSet::from_iter(text.split(|c: char| !c.is_alphanumeric() && !".-".contains(c))));
-    names_node(actual) && names_node(expected) && own.symmetric_difference(&usual).all(|word| names_node(word))
+    let masked = |pattern: &Regex, text| pattern.replace_all(text, "$1*");
+    actual != expected && PLACEMENT.iter().any(|pattern| masked(pattern, actual) == masked(pattern, expected))
 }

@@ -152,12 +152,16 @@ impl Interceptor {
             journal.remark(Topic::Failure(target.clone()), format!("{request} {}: {code}", target.path()));
             return (response, false);
         }
-        let commit = journal.commits[start..].iter_mut().filter(|it| it.request.is_none()).find(|it| {
+        let mut commits = journal.commits[start..].iter_mut().filter(|it| it.request.is_none()).filter(|it| {
             let is_named = it.id.name == target.name
                 || target.name.is_empty() && (it.effect == Effect::Created) == (info.verb == Verb::Create);
             it.id.kind == target.kind && it.id.namespace == target.namespace && is_named
         });
-        let Some(commit) = commit else { return (response, false) };
+        let Some(commit) = commits.next() else { return (response, false) };
+        // An eviction marks its Pod before it deletes it, and the deletion of a collection has a commit for each object.
+        let has_further_commits = resource == "pods/eviction" || verb == "deletecollection";
+        let further = commits.filter(|_| has_further_commits).map(|it| it.stops.clone());
+        let stopped = Vec::from_iter(further.chain([commit.stops.clone()]).flatten().filter(|_| !is_user));
         commit.request = Some(request);
         let writes = if is_user { &mut activity.user_writes } else { &mut activity.writes };
         writes.push(Write {
@@ -168,9 +172,7 @@ impl Interceptor {
             change: commit.change,
             is_locked,
         });
-        if let Some(workload) = commit.stops.clone().filter(|_| !is_user) {
-            journal.note_stop(workload);
-        }
+        stopped.into_iter().for_each(|workload| journal.note_stop(workload));
         (response, true)
     }
 

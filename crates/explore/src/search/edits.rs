@@ -10,9 +10,10 @@ use crate::reference;
 use crate::report::last_error;
 use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Id, Object};
+use crate::state::{Checkpoint, Id, Object};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, evidence, inputs, shortcoming, workloads};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::slice;
 use std::sync::Arc;
@@ -316,8 +317,13 @@ impl History<'_> {
         let mut resources =
             fresh.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && action.declares(&it.id));
         if resources.all(|resource| evidence::is_ready(resource)) {
-            let known = workloads::stalled(slice::from_ref(&run.checkpoints[actions.len() - 1]));
-            let stalled = &workloads::stalled(slice::from_ref(&fresh)) - &known;
+            let before = &run.checkpoints[actions.len() - 1];
+            let mut stalled =
+                &workloads::stalled(slice::from_ref(&fresh)) - &workloads::stalled(slice::from_ref(before));
+            // Any other edit may ask for no Pods, but an absent number becomes 0 by an oversight.
+            if removes_number(&case.candidate, before) {
+                stalled.extend(workloads::scaled_to_zero(before, &fresh));
+            }
             self.search.note_stalled_workloads(
                 run,
                 stalled,
@@ -430,4 +436,12 @@ impl History<'_> {
         let entry = outcome.fields.entry(candidate.field.clone()).or_insert(coverage);
         *entry = coverage.max(*entry);
     }
+}
+
+/// Returns whether an edit removes a field that has a number in a state.
+fn removes_number(candidate: &Candidate, state: &Checkpoint) -> bool {
+    let Some(edit) = &candidate.edit else { return false };
+    let path = format!(".{}", candidate.leaf.join("."));
+    let mut edited = state.objects.iter().filter(|it| it.id.kind == edit.kind && it.id.name == edit.name);
+    edit.value.is_none() && edited.any(|object| object.fields.get(&path).is_some_and(Value::is_number))
 }

@@ -6,7 +6,7 @@ use crate::evidence::{declining, halted, obstacles, problems};
 use crate::inputs::{self, Differences};
 use crate::recording::{Course, Recording};
 use crate::reference::{self, Reference};
-use crate::rig::{Line, Rejection, Topic};
+use crate::rig::{Line, Rejection, Topic, Write};
 use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
 use crate::state::{Baseline, Checkpoint, Id, Object, Symptom};
@@ -280,6 +280,9 @@ impl<'a> History<'a> {
         if !lost.wrong.is_empty() {
             return Ok(Comparison::Compared { wrong: lost.wrong, tolerated: lost.tolerated });
         }
+        if awaits_next_deletion(run, actions.len()) {
+            return Ok(Comparison::Compared { wrong: Vec::new(), tolerated: Vec::new() });
+        }
         let fresh = self.sample(actions, samples)?;
         let is_comparable = |job: &Object| {
             let others = fresh.states.iter().flat_map(|state| &state.objects).chain(&state.created);
@@ -454,6 +457,15 @@ fn checked_prefixes(reference: &Reference) -> impl Iterator<Item = &[Action]> {
     let prefixes = steps.map(|step| &actions[..step]);
     let prefixes = prefixes.filter(|prefix| *first_new == 0 || !inputs::deletes_shared_object(prefix));
     prefixes.filter(move |prefix| inputs::has_history(prefix) || destroys_data(prefix.len()))
+}
+
+/// Returns whether a deletion is unfinished after a step, and the deletions that directly follow it let it finish. A
+/// finalizer may wait for the resources that depend on its own.
+fn awaits_next_deletion(run: &Recording, step: usize) -> bool {
+    let is_unfinished = |state: &Checkpoint| state.objects.iter().any(|object| object.is_terminating());
+    let later = run.activities.iter().zip(&run.checkpoints).skip(step + 1);
+    let mut deletions = later.take_while(|(activity, _)| activity.user_writes.iter().any(Write::is_deletion));
+    is_unfinished(&run.checkpoints[step]) && deletions.any(|(_, state)| !is_unfinished(state))
 }
 
 /// Returns whether a difference may remain because the operator declines the last of some steps, which is a generated

@@ -290,7 +290,8 @@ impl Search<'_> {
     pub(super) fn note_stalled_workloads(&self, run: &Recording, stalled: BTreeSet<&Id>, circumstance: &str) {
         let needs_pods = self.runner.rules.strictness == Strictness::Strict && !self.checks.pending_pods;
         for id in stalled.into_iter().filter(|id| needs_pods && run.has_written(id)) {
-            let remedy = "check its claims and scheduling rules, and pass any object that it needs with --setup";
+            let remedy =
+                "check its replicas, claims and scheduling rules, and pass any object that it needs with --setup";
             self.doubt(Some(Limit::NeverReady), format!("{id} is left without a ready Pod{circumstance}; {remedy}"));
         }
     }

@@ -89,18 +89,28 @@ impl Prober<'_> {
         let runs = self.search.record(&sequence, Some(reference))?;
         if let Some(obstacle) = obstacle(&runs, first).filter(|it| !self.is_fault(it, &sequence, &runs[0])) {
             self.note_unusable(&steps, obstacle);
+            if obstacle.invariant().is_some() && self.search.checks.oracles.contains(&Oracle::History) {
+                let message = format!("the history of `{sequence}` was not checked: {obstacle}");
+                self.search.doubt(Some(Limit::Unverified), message);
+            }
             return Ok(None);
         }
         let Some(extended) = self.search.reference_of_runs(sequence, runs, Some(reference))? else { return Ok(None) };
+        self.search.note_limits(&extended);
         Ok((!self.is_wrong(&extended)? && self.has_reaction(&extended, subjects)).then_some(extended))
     }
 
     /// Returns whether an obstacle is the operator's fault, because the user has asked for steps of its sort.
     fn is_fault(&self, obstacle: &Symptom, sequence: &Sequence, run: &Recording) -> bool {
         let checks = self.search.checks;
-        let new = &sequence.actions[sequence.first_new - 1..];
-        let deletes = new.iter().any(|action| matches!(action.step, Step::Delete(_)));
-        let is_requested = if deletes { checks.oracles.contains(&Oracle::Deletion) } else { checks.edits > 0 };
+        let taken = &sequence.actions[sequence.first_new - 1..run.last_step];
+        let is_deletion = |action: &Action| matches!(action.step, Step::Delete(_));
+        let is_requested = match taken.last() {
+            _ if !taken.iter().any(is_deletion) => checks.edits > 0,
+            // The user's own steps have created the same resources.
+            Some(last) if obstacle.invariant().is_some() && !is_deletion(last) => true,
+            _ => checks.oracles.contains(&Oracle::Deletion),
+        };
         let is_stuck = matches!(obstacle, Symptom::Stuck { .. });
         let has_no_reason = || run.checkpoints.last().is_some_and(|state| !may_keep_finalizer(sequence, state));
         is_requested && (obstacle.invariant().is_some() || is_stuck && has_no_reason())

@@ -184,18 +184,24 @@ impl Baseline {
     }
 
     /// Finds the workloads whose Pods the operator has stopped during `steps`, although every reference leaves them
-    /// running. A rollout in the references excuses that, unless the workload itself is deleted.
+    /// running, or always keeps more of them.
     pub fn stopped(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Id> {
-        let is_deleted = |id: &Id| id.is_workload() && after.deleted.iter().any(|old| id.stands_for(&old.id));
-        let is_needless = |id: &Id| self.keeps_running(id, &steps) && (is_deleted(id) || !self.rolls_out(id, &steps));
-        View::new(after, &self.names).stopped.into_iter().filter(is_needless).collect()
+        let View { stopped, fewest_pods, .. } = View::new(after, &self.names);
+        let undercuts = |id: &Id| {
+            let views = self.runs.iter().flat_map(|run| &run[steps.start.min(steps.end - 1)..steps.end]);
+            let earlier = self.runs.iter().filter_map(|run| run[steps.start.saturating_sub(1)].objects.get(id));
+            // It is `None` if a reference lacks the workload after one of the steps.
+            let usual = views.map(|view| view.fewest_pods.get(id).copied());
+            let usual = usual.chain(earlier.map(|workload| Some(workload.desired_pods()))).min().flatten();
+            fewest_pods.get(id).zip(usual).is_some_and(|(fewest, usual)| *fewest < usual)
+        };
+        stopped.into_iter().filter(|id| self.keeps_running(id, &steps) || undercuts(id)).collect()
     }
 
     /// Returns whether a workload exists before `steps`, and no reference reconfigures it or stops its Pods in them.
     pub fn is_unchanged(&self, workload: &Id, steps: Range<usize>) -> bool {
         let mut pairs = self.runs.iter().flat_map(|run| run[steps.start.saturating_sub(1)..steps.end].windows(2));
         self.keeps_running(workload, &steps)
-            && !self.rolls_out(workload, &steps)
             && pairs.all(|pair| {
                 pair[0].fields.get(workload).map(configuration) == pair[1].fields.get(workload).map(configuration)
             })
@@ -203,14 +209,10 @@ impl Baseline {
 
     fn keeps_running(&self, workload: &Id, steps: &Range<usize>) -> bool {
         let during = || self.runs.iter().flat_map(|run| &run[steps.clone()]);
+        let template = (workload.clone(), Object::TEMPLATE.to_owned());
         let finals = self.runs.iter().map(|run| &run[steps.end - 1]);
         during().chain(finals).all(|view| view.counts.contains_key(workload))
-            && !during().any(|view| view.stopped.contains(workload))
-    }
-
-    fn rolls_out(&self, workload: &Id, steps: &Range<usize>) -> bool {
-        let template = (workload.clone(), Object::TEMPLATE.to_owned());
-        self.runs.iter().flat_map(|run| &run[steps.clone()]).any(|view| view.renewed.contains_key(&template))
+            && !during().any(|view| view.stopped.contains(workload) || view.renewed.contains_key(&template))
     }
 
     /// Returns whether every reference deletes an object during `steps`, even if it comes back.

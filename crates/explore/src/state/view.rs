@@ -32,6 +32,8 @@ pub(super) struct View {
     /// The number of changes of each digest.
     pub renewed: BTreeMap<(Id, String), usize>,
     pub stopped: BTreeSet<Id>,
+    /// The fewest Pods that each workload has asked for since the previous checkpoint. It is 0 after a deletion.
+    pub fewest_pods: BTreeMap<Id, u64>,
 }
 
 impl View {
@@ -88,6 +90,15 @@ impl View {
         view.updated = checkpoint.updated.iter().map(|(id, path)| (aliases.id(id), path.clone())).collect();
         let is_duplicate = |id: &Id| aliases.id(id) != *id && checkpoint.created.iter().any(|new| new.id == *id);
         view.stopped = checkpoint.stopped.iter().filter(|id| !is_duplicate(id)).map(|id| aliases.id(id)).collect();
+        let versions = checkpoint.versions.iter().map(|version| (&version.object, version.exists));
+        let versions = versions.chain(checkpoint.deleted.iter().map(|object| (object, false)));
+        for (object, exists) in versions.chain(checkpoint.objects.iter().map(|object| (object, true))) {
+            if object.id.is_workload() {
+                let pods = if exists { object.desired_pods() } else { 0 };
+                let fewest = view.fewest_pods.entry(aliases.id(&object.id)).or_insert(pods);
+                *fewest = pods.min(*fewest);
+            }
+        }
         view.replaced =
             checkpoint.replaced.iter().map(|(id, path, old)| (aliases.id(id), path.clone(), old.clone())).collect();
         for (id, path) in &checkpoint.renewed {
