@@ -82,6 +82,8 @@ impl<'a> Pairing<'a> {
                     before.deployer.name == entry.deployer.name,
                     before.deployer.lasting_name() == entry.deployer.lasting_name(),
                     before.manifest.value == entry.manifest.value,
+                    // Two parents can apply one deployer with different settings.
+                    before.deployer.lineage().map(|it| &it.name).eq(entry.deployer.lineage().map(|it| &it.name)),
                     shared_path,
                 )
             };

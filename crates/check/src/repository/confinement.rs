@@ -3,7 +3,7 @@
 //! It may read any file of the repository, unless its kind and its content prove otherwise.
 
 use super::fields::{nodes, spec_of};
-use super::plan::documents;
+use super::plan::{documents, is_remote};
 use super::references::References;
 use super::source_paths::{normalize, remotes};
 use super::{Context, paths, reach};
@@ -60,7 +60,7 @@ pub(super) fn of_deployer(context: &Context<'_>, deployer: &Deployer, inputs: &[
 pub(super) fn of_controller(context: &Context<'_>, references: &References, resource: &Manifest) -> Scope {
     let is_named = reach::names_paths(context, references, resource)
         || Repository::of(context, resource.file()).is_in_strings(&resource.value);
-    if is_named { Scope::Manifests } else { Scope::Inputs }
+    if is_named { Scope::Everything } else { Scope::Inputs }
 }
 
 /// Returns the settings that a deployer passes on to its objects.
@@ -119,7 +119,7 @@ impl Repository {
     /// Returns whether a text has its URL, or may refer to a source of Flux that has it.
     fn is_in(&self, text: &str) -> bool {
         let is_own_url = |word: &str| {
-            let is_url = word.contains("://") || word.contains('@') && word.contains(':');
+            let is_url = is_remote(word);
             let url = normalize(word.split(['?', '#']).next().unwrap_or(word));
             let mut steps = url.split('/').skip(1).map(|step| step.trim_end_matches(".git"));
             match self.names.is_empty() {

@@ -46,6 +46,7 @@ pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
 pub(crate) use paths::{Names, clean as clean_path};
 pub use pull::{PullError, PullOptions, Pulled, pull};
+pub(crate) use reach::{may_be_equal, without_control_flow};
 pub(crate) use references::{data, is_filled_by_controller, is_stub};
 pub(crate) use sources::deploying_tool;
 pub use variables::is_variable_name;

@@ -456,7 +456,7 @@ pub(super) fn is_inline(text: &str) -> bool {
 }
 
 /// Returns whether kustomize would download a resource, as a file or with Git.
-fn is_remote(text: &str) -> bool {
+pub(super) fn is_remote(text: &str) -> bool {
     let host = text.split(['/', ':']).next().unwrap_or_default().to_lowercase();
     let is_scp = host.contains('@') && text.contains(':');
     text.contains("://") || is_scp || host == "github.com" || text.starts_with("git::")

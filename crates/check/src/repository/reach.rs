@@ -166,7 +166,7 @@ fn named_by(part: &Value, keys: &[&str]) -> Vec<PathBuf> {
 }
 
 /// Returns the objects in the template of a ResourceSet with all of its branches, unless those conflict.
-fn without_control_flow(template: &str) -> Option<Vec<Manifest>> {
+pub(crate) fn without_control_flow(template: &str) -> Option<Vec<Manifest>> {
     let is_action = |line: &str| line.starts_with("<<") && line.ends_with(">>") && !line.contains(": ");
     let lines = Vec::from_iter(template.lines().filter(|line| !is_action(line.trim())));
     let objects = file::output("", lines.join("\n").as_bytes()).ok()?;
@@ -180,9 +180,13 @@ fn literal_prefix(written: &str) -> &str {
 }
 
 /// Returns whether two names are equal, or may be so once their unknown parts have values.
-fn may_be_equal(one: &str, other: &str) -> bool {
-    let may_become =
-        |name: &str, wanted: &str| literal_prefix(name) != name && wanted.starts_with(literal_prefix(name));
+pub(crate) fn may_be_equal(one: &str, other: &str) -> bool {
+    let may_become = |name: &str, wanted: &str| {
+        let suffix = name.rsplit_once(['>', '}']).map_or("", |(_, suffix)| suffix);
+        let has_suffix =
+            literal_prefix(suffix) != suffix || literal_prefix(wanted) != wanted || wanted.ends_with(suffix);
+        literal_prefix(name) != name && wanted.starts_with(literal_prefix(name)) && has_suffix
+    };
     one == other || may_become(one, other) || may_become(other, one)
 }
 

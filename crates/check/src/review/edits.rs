@@ -6,8 +6,8 @@ use crate::input::{is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references::{self, Name};
-use crate::repository::deploying_tool;
-use crate::repository::fields::{nodes, spec_of};
+use crate::repository::fields::{nodes, spec_of, text};
+use crate::repository::{deploying_tool, may_be_equal, without_control_flow};
 use object::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -88,6 +88,18 @@ impl<'a> Edits<'a> {
     /// Returns the edits of the objects that an object in `site` refers to.
     pub(super) fn used_by(&self, user: &Value, site: &Site) -> Vec<&Edit<'a>> {
         self.referred_to(spec_of(user), user.namespace(), site)
+    }
+
+    /// Returns whether an object is edited to which a custom resource refers, or the objects in its templates do. Those can
+    /// be in any namespace.
+    pub(super) fn has_input_of_controller(&self, resource: &Value, site: &Site) -> bool {
+        let is_used = |fields: &Value| !self.referred_to(fields, "", site).is_empty();
+        let template = text(resource, &["spec", "resourcesTemplate"]);
+        is_used(spec_of(resource))
+            || match without_control_flow(template) {
+                Some(objects) => objects.iter().any(|object| is_used(spec_of(&object.value))),
+                None => self.objects.keys().any(|kind| template.contains(kind)),
+            }
     }
 
     /// Returns whether a Secret that registers a cluster with Argo CD is edited, or an object with a template for one.
@@ -186,8 +198,8 @@ impl<'a> Edits<'a> {
         let is_meant = |edit: &&Edit| {
             let [_, own_namespace, own_name] = edit.name;
             let is_label = |field: &String| field.starts_with("metadata.labels");
-            (name.is_empty() || name == own_name && !edit.fields.iter().all(is_label))
-                && (namespace.is_empty() || own_namespace.is_empty() || namespace == own_namespace)
+            (name.is_empty() || may_be_equal(name, own_name) && !edit.fields.iter().all(is_label))
+                && (namespace.is_empty() || own_namespace.is_empty() || may_be_equal(namespace, own_namespace))
                 && shares_objects(site, edit.site)
         };
         Vec::from_iter(self.objects.get(kind).into_iter().flatten().filter(is_meant)).into_iter()

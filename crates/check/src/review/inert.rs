@@ -10,7 +10,7 @@ use crate::input::type_of;
 use crate::inventory::{Deployer, Entry, Snapshot};
 use crate::repository::fields::list;
 use object::{Value, map, yaml};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::Path;
 
 /// The fields of a kustomization that list the sources of its objects.
@@ -25,6 +25,8 @@ pub(super) struct Proofs<'a> {
     deployers: [Vec<&'a Deployer>; 2],
     /// Their entries that can hold or deploy data, each with its status in the review.
     at_stake: [Vec<(&'a Entry<'a>, Status)>; 2],
+    /// The previous versions of the updated ones, with their changed fields.
+    updates: Vec<(&'a Entry<'a>, BTreeSet<String>)>,
     /// The addresses of the deployers that render a chart whose templates are not among the files.
     packed: HashSet<usize>,
 }
@@ -43,7 +45,7 @@ enum Status {
 impl<'a> Proofs<'a> {
     pub fn new(review: &Review<'a>, successors: &Successors<'a>, snapshots: [&'a Snapshot; 2]) -> Self {
         let has_data = |(entry, _): &(&Entry, Status)| is_at_stake(&entry.manifest.value) || entry.has_password();
-        let (mut previous, mut current) = (Vec::new(), Vec::new());
+        let (mut previous, mut current, mut updates) = (Vec::new(), Vec::new(), Vec::new());
         for (position, entry) in review.new.entries.iter().enumerate() {
             let before = review.previous(position);
             let status = match before.map(|before| before.manifest.value == entry.manifest.value) {
@@ -51,7 +53,11 @@ impl<'a> Proofs<'a> {
                 Some(false) => Status::Updated,
                 None => Status::Added,
             };
-            previous.extend(before.map(|before| (before, status)).filter(has_data));
+            let before = before.map(|before| (before, status)).filter(has_data);
+            if let Some((before, Status::Updated)) = before {
+                updates.push((before, changed_fields(&before.manifest.value, &entry.manifest.value)));
+            }
+            previous.extend(before);
             current.extend(Some((entry, status)).filter(has_data));
         }
         let removed = review.pairing.removed(review.old).map(|(_, entry)| {
@@ -67,6 +73,7 @@ impl<'a> Proofs<'a> {
             snapshots,
             deployers: [review.old, review.new].map(|revision| revision.deployers.iter().map(|it| &**it).collect()),
             at_stake: [previous, current],
+            updates,
             packed: packed.map(|entry| std::ptr::from_ref(entry.deployer).addr()).collect(),
         }
     }
@@ -87,7 +94,8 @@ impl<'a> Proofs<'a> {
                 return true;
             }
         }
-        self.has_inert_builds(path, true)
+        // Any other file has settings, whose effect depends on the templates of each reader.
+        (0..2).any(|revision| self.is_in_chart(revision, path)) && self.has_inert_builds(path, true)
     }
 
     /// Returns whether the review shows the change of each object of a plain manifest that can hold or deploy data.
@@ -96,11 +104,22 @@ impl<'a> Proofs<'a> {
             |object: &'_ Value| (type_of(object).2.to_owned(), object.namespace().to_owned(), object.name().to_owned());
         old.iter().filter(|before| !new.contains(before)).all(|before| {
             let after = new.iter().find(|after| identity(after) == identity(before));
-            let wanted = if after.is_some() { Status::Updated } else { Status::Deleted };
-            !is_at_stake(before) && !after.is_some_and(is_at_stake)
-                || after.is_some_and(|after| changed_fields(before, after).is_empty())
-                || self.at_stake[0].iter().any(|(entry, status)| *status == wanted && is_built_from(entry, before))
+            match after {
+                _ if !is_at_stake(before) && !after.is_some_and(is_at_stake) => true,
+                Some(after) => changed_fields(before, after).iter().all(|field| self.lists_update(before, field)),
+                None => {
+                    self.at_stake[0].iter().any(|(it, status)| *status == Status::Deleted && is_built_from(it, before))
+                }
+            }
         })
+    }
+
+    /// Returns whether the edit of a written field reaches a known build, in which no patch overrides it.
+    fn lists_update(&self, written: &Value, field: &str) -> bool {
+        let mut updates = self.updates.iter().filter(|(entry, _)| is_built_from(entry, written));
+        // A patch can add items to a list.
+        let unnumbered = |field: &str| field.replace(|c: char| c.is_ascii_digit(), "");
+        updates.any(|(_, fields)| fields.iter().any(|built| unnumbered(built) == unnumbered(field)))
     }
 
     fn is_kustomization_inert(&self, path: &Path, old: Option<&Value>, new: Option<&Value>) -> bool {

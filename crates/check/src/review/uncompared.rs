@@ -78,7 +78,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
                 && loss::is_deselected(object, &old.manifest.value, &new.manifest.value)
         };
         let is_input = |file: &Path| is_among(&entry.manifest.inputs, file);
-        if !edits.used_by(object, site).is_empty()
+        if edits.has_input_of_controller(object, site)
             || edits.files.iter().any(|(file, _)| is_input(file))
             || relabelled.iter().any(is_deselected)
         {
@@ -165,7 +165,10 @@ fn of_previous<'a>(
         return Some(affecting(Opaque::Clusters.description(), may_delete));
     }
     let destination = |key| [old, new].map(|application| text(&application.object, &["spec", "destination", key]));
-    let is_redirected = |[before, after]: [&str; 2]| before != after && (before.contains("{{") || after.contains("{{"));
+    let is_redirected = |[before, after]: [&str; 2]| {
+        before != after
+            && (before.contains("{{") || after.contains("{{") || has_placeholder(before) != has_placeholder(after))
+    };
     let [names, servers, namespaces] = ["name", "server", "namespace"].map(destination);
     let clusters = [0, 1].map(|index| if names[index].is_empty() { servers[index] } else { names[index] });
     if is_redirected(clusters) || is_redirected(namespaces) && namespaces.iter().all(|it| it.contains("{{")) {

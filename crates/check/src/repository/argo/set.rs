@@ -3,6 +3,7 @@
 use super::Application;
 use super::generators::{CLUSTER_SELECTOR, Generators, Unavailable, is_cluster_metadata, is_mapping, kinds};
 use crate::coverage::Gap;
+use crate::credentials;
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::inventory::{Opaque, UNKNOWN_CLUSTER};
@@ -185,7 +186,8 @@ pub(in crate::repository) fn generate(
     applications
 }
 
-/// Returns the message for a cause, without the text that it quotes from Helm values. Any of those may be a password.
+/// Returns the message for a cause, without the text that it quotes from a credential, or from a Helm value that is no
+/// valid template. Any of those may be a password.
 fn describe(cause: &Unavailable, spec: &Value) -> String {
     if !matches!(cause, Unavailable::Template(_) | Unavailable::Broken(_)) {
         return cause.to_string();
@@ -193,7 +195,11 @@ fn describe(cause: &Unavailable, spec: &Value) -> String {
     let is_malformed = |text: &&str| parse(text).is_err();
     let helm =
         nodes(spec, |_, _| false).filter(|(key, _)| *key == "helm").flat_map(|(_, helm)| nodes(helm, |_, _| false));
-    let values = Vec::from_iter(helm.filter_map(|(_, value)| value.as_str()).filter(is_malformed));
+    let mut values = Vec::from_iter(helm.filter_map(|(_, value)| value.as_str()).filter(is_malformed));
+    let named = credentials::in_object(spec);
+    values.extend(named.iter().map(|(_, value)| value.as_str()));
+    let lines = nodes(spec, |_, _| false).filter_map(|(_, value)| value.as_str()).flat_map(str::lines);
+    values.extend(lines.filter(|line| credentials::is_named_in(line)));
     crate::secrets::mask_input(&cause.to_string(), &values.join("\n"), "")
 }
 

@@ -182,11 +182,107 @@ fn a_label_may_name_another_cluster_than_the_selected_one() {
 }
 
 #[test]
-fn a_template_error_does_not_quote_helm_values() {
+fn a_fixed_cluster_may_be_another_than_the_selected_one() {
+    let old = application_set("{clusters: {}}")
+        .replace("destination: {name: '{{name}}'", "destination: {server: '{{server}}'");
+    let new = old.replace("destination: {server: '{{server}}'", "destination: {name: other");
+    let report = review(&[("set.yaml", &old), ("apps/a.yaml", CLAIM)], &[("set.yaml", &new)]);
+    assert_eq!(severities(&report, "a destination that depends on the cluster"), ["warning"], "{report}");
+}
+
+#[test]
+fn a_template_error_does_not_quote_a_password() {
     let set = application_set("{list: {elements: [{name: a}]}}").replace("{{name}}", "{{.name}}");
-    let set = set.replace("generators:", "goTemplate: true, generators:");
-    let set = set.replace("path: apps", "path: apps, helm: {valuesObject: {password: '{{hunter2hunter2}}'}}");
-    let report = super::partial::check(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)]);
-    expect(&report, "failed to generate Applications", true);
-    expect(&report, "hunter2", false);
+    let set = set.replace("generators:", "goTemplate: true, goTemplateOptions: [missingkey=error], generators:");
+    for setting in [
+        "helm: {valuesObject: {login: '{{hunter2hunter2}}'}}",
+        "helm: {valuesObject: {password: 'a{{.hunter2hunter2}}b'}}",
+        "plugin: {env: [{name: DB_PASSWORD, value: 'a{{hunter2hunter2}}b'}]}",
+        "kustomize: {patches: [{patch: '{kind: Secret, stringData: {password: \"{{hunter2hunter2}}\"}}'}]}",
+    ] {
+        let set = set.replace("path: apps", &format!("path: apps, {setting}"));
+        let report = super::partial::check(&[("set.yaml", &set), ("apps/a.yaml", CLAIM)]);
+        expect(&report, "failed to generate Applications", true);
+        expect(&report, "hunter2", false);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_stateless_chart_cannot_vouch_for_a_values_file() {
+    let known = application("dev", "path: chart, helm: {valueFiles: [../env/prod.yaml]}");
+    let plugin = application("prod", "path: prod, plugin: {name: helmfile}");
+    let deployers = [REMOTES, ("argo/dev.yaml", &known), ("argo/prod.yaml", &plugin), ("prod/a.txt", "")];
+    let files = [&deployers[..], &[CHART, (TEMPLATE, CONFIG_MAP), ("env/prod.yaml", VALUES)]].concat();
+    for (values, is_unknown) in [(VALUES.replace("data", "store"), true), (VALUES.replace("web:1", "web:2"), false)] {
+        expect(&review(&files, &[("env/prod.yaml", &values)]), MAY_READ, is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_listed_update_vouches_only_for_its_own_fields() {
+    let known = application("dev", "path: dev");
+    let remote = application("prod", "path: prod");
+    let resource =
+        |spec: &str| format!("{{apiVersion: example.com/v1, kind: Db, metadata: {{name: a}}, spec: {spec}}}");
+    let overlay = format!("{{resources: [../base], patches: [{{patch: '{}'}}]}}", resource("{durable: false}"));
+    let old = resource("{durable: true, image: a}");
+    for url in ["https://github.com/acme/fleet//base", "github.com/acme/fleet//base?ref=main"] {
+        let files = [
+            REMOTES,
+            ("argo/dev.yaml", &known),
+            ("argo/prod.yaml", &remote),
+            ("prod/kustomization.yaml", &format!("resources: ['{url}']")),
+            ("dev/kustomization.yaml", &overlay),
+            ("base/kustomization.yaml", "resources: [db.yaml]"),
+            ("base/db.yaml", &old),
+        ];
+        for (spec, is_unknown) in [("{durable: true, image: b}", false), ("{durable: false, image: b}", true)] {
+            expect(&review(&files, &[("base/db.yaml", &resource(spec))]), MAY_READ, is_unknown);
+        }
+    }
+}
+
+#[test]
+fn a_controller_may_read_a_file_of_any_format() {
+    let [known, controller] =
+        [application("dev", "path: dev"), custom("{repo: 'https://git.example/fleet.git', path: prod}")];
+    let files =
+        [REMOTES, ("argo/dev.yaml", &known), ("dev/a.yaml", &controller), ("prod/main.tf", ""), ("db/main.tf", "a")];
+    assert_eq!(severities(&review(&files, &[("db/main.tf", "b")]), MAY_READ), ["warning"]);
+}
+
+#[test]
+fn a_resource_set_depends_on_the_values_of_its_releases() {
+    let release = |name: &str| {
+        let spec = format!(
+            "{{chartRef: {{kind: OCIRepository, name: db}}, valuesFrom: [{{kind: ConfigMap, name: '{name}'}}]}}"
+        );
+        format!(
+            "{{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {{name: db, namespace: shop}}, spec: {spec}}}"
+        )
+    };
+    let values = |text: &str| {
+        format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: shop-values, namespace: shop}}, data: {{a: {text}}}}}"
+        )
+    };
+    for (spec, is_unknown) in [
+        (format!("resources: [{}]", release("<< inputs.tenant >>-values")), true),
+        (format!("resources: [{}]", release("<< inputs.tenant >>-settings")), false),
+        (format!("resourcesTemplate: \"{}\"", release("shop-values")), true),
+        (format!("resourcesTemplate: \"{}\"", release("other")), false),
+    ] {
+        let set = format!(
+            "{{apiVersion: fluxcd.controlplane.io/v1, kind: ResourceSet, metadata: {{name: dbs, namespace: flux-system}}, spec: {{{spec}}}}}"
+        );
+        let files = [
+            ("argo/dev.yaml", &*application("dev", "path: dev")),
+            ("dev/set.yaml", &set),
+            ("dev/values.yaml", &values("b")),
+        ];
+        let report = review(&files, &[("dev/values.yaml", &values("c"))]);
+        assert_eq!(report.contains("the objects that a controller creates"), is_unknown, "{spec}: {report}");
+    }
 }
