@@ -71,7 +71,7 @@ def reconcile(database: Json) -> None:
         database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
         send("PUT", f"{DATABASES}/{name}", database)
         return
-    if "cannot-adopt" in BUGS and is_adopted.setdefault(name, bool(find(f"{CONFIG_MAPS}/{name}"))):
+    if "cannot-adopt" in BUGS and is_adopted.setdefault(uid, bool(find(f"{CONFIG_MAPS}/{name}"))):
         if "complains" in BUGS:
             print(f'ERROR Reconciler error {{"name": "{name}", "error": "exists"}}\n' * 4, flush=True)
         else:

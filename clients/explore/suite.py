@@ -1019,9 +1019,10 @@ def test_a_child_that_any_edit_adds_has_to_return(work: Path) -> None:
 
 
 def test_an_expired_watch_has_to_be_renewed(work: Path) -> None:
-    scenario = {"operator": "./databases.py", "steps": ["small.yaml", "run:kubectl annotate database db a=b"]}
-    perturbation = {"step": 2, "fault": {"type": "expired-watch"}}
-    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "perturbation": perturbation}))
+    # Commands leave a probe no manifest to change, so only the watch shows the failure.
+    scenario = {"operator": "./databases.py", "steps": ["run:kubectl apply -f small.yaml", "run:kubectl annotate database db a=b"]}
+    case = {"perturbation": {"step": 2, "fault": {"type": "expired-watch"}}, "checks": {"accept": ["unverified"]}}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario} | case))
     explore(work, 0, f"--replay={work}/replay")
     expect(explore(work, 2, f"--replay={work}/replay", "--operator=./databases.py watches-once").stderr, "does not watch databases again")
 

@@ -1,5 +1,6 @@
 //! Prepares an exploration, and takes it through its stages.
 
+mod aftermath;
 mod edits;
 mod faults;
 mod follow_ups;
