@@ -1,6 +1,8 @@
 //! Separates the findings that a change introduces from those that the previous revision has too.
 
 use crate::finding::{Finding, Severity};
+use crate::inventory::pairing::Pairing;
+use crate::inventory::{Failure, Site};
 use crate::settings::Settings;
 use std::collections::HashSet;
 
@@ -8,7 +10,15 @@ pub(crate) const REASON: &str = "the previous revision has this too";
 
 /// Combines the findings of building both revisions. In a review, those that both have become notes. Otherwise, the
 /// faults of the previous files are warnings. Missing input always remains, because nothing is known about it.
-pub(crate) fn merge_findings(findings: &mut Vec<Finding>, before: &[Finding], settings: &Settings) {
+///
+/// An error is new if it stops a deployer that it has not stopped before, even if another one has had it.
+pub(crate) fn merge_findings<'a>(
+    findings: &mut Vec<Finding>,
+    before: &[Finding],
+    [previous, current]: [&'a [Failure]; 2],
+    pairing: &Pairing<'a>,
+    settings: &Settings,
+) {
     if !settings.reviews {
         let faults =
             before.iter().filter(|finding| finding.kind.is_empty() && finding.severity != Severity::Note).cloned();
@@ -16,15 +26,19 @@ pub(crate) fn merge_findings(findings: &mut Vec<Finding>, before: &[Finding], se
         return findings.extend(faults.map(|finding| Finding { severity: lower(finding.severity), ..finding }));
     }
     // Lines shift, and the two revisions can be in different directories.
-    let key = |finding: &Finding| {
-        let text =
-            format!("{:?} {} {} {} {}", finding.severity, finding.file, finding.kind, finding.name, finding.message);
-        settings.path_prefixes.iter().fold(text, |text, prefix| text.replace(prefix, ""))
-    };
+    let relative = |text: String| settings.path_prefixes.iter().fold(text, |text, prefix| text.replace(prefix, ""));
+    let key = |it: &Finding| relative(format!("{:?} {} {} {} {}", it.severity, it.file, it.kind, it.name, it.message));
     let known: HashSet<String> = before.iter().map(key).collect();
+    let case =
+        |(error, deployer): &Failure, site: &Site| (key(error), relative(format!("{} {}", site.name, deployer.name)));
+    let stopped: HashSet<_> = previous.iter().map(|failure| case(failure, pairing.site(&failure.1))).collect();
+    let spread = current.iter().filter(|failure| !stopped.contains(&case(failure, &failure.1.site)));
+    let spread: HashSet<_> = spread.map(|(error, _)| (&error.file, error.line, &error.name)).collect();
     for finding in findings.iter_mut().filter(|finding| matches!(finding.severity, Severity::Error | Severity::Warning))
     {
-        if known.contains(&key(finding)) {
+        let has_spread =
+            finding.severity == Severity::Error && spread.contains(&(&finding.file, finding.line, &finding.name));
+        if known.contains(&key(finding)) && !has_spread {
             finding.severity = Severity::Note;
             finding.message += &format!("; {REASON}");
         } else if finding.severity == Severity::Warning && settings.accepted.iter().any(|name| is_about(finding, name))

@@ -52,6 +52,7 @@ pub struct Inventory {
     pub coverage: Coverage,
     /// The deployers that were followed, including those without objects. Directories of plain files are not listed.
     pub(crate) deployers: Vec<Arc<Deployer>>,
+    pub(crate) failures: Vec<Failure>,
     /// The deployers that only the previous revision has. They are listed only for a review.
     pub(crate) removed: Vec<Removed>,
     /// The objects that are not validated because of their kind or their file. They are still deployed, so they are reviewed and masked.
@@ -67,6 +68,9 @@ pub struct Inventory {
     /// The builds of a review that are not on disk.
     pub(crate) outputs: Outputs,
 }
+
+/// A proven error of a build, and a deployer that it stops.
+pub(crate) type Failure = (Finding, Arc<Deployer>);
 
 /// The groups and the names of cluster-scoped kinds.
 pub(crate) type ClusterKinds = BTreeSet<(String, String)>;

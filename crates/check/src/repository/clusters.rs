@@ -91,6 +91,7 @@ pub(super) fn assemble(
     }
 
     let contested = contested(&nodes, is_live);
+    let mut failures = Vec::new();
     let mut managed = Vec::new();
     let mut deployers: HashMap<usize, Arc<Deployer>> = HashMap::new();
     let parents: HashSet<usize> = nodes.iter().filter_map(|node| node.parent).collect();
@@ -162,6 +163,9 @@ pub(super) fn assemble(
         for finding in node.build.findings.drain(..) {
             let is_of_declaration = deployer.place.as_ref().is_some_and(|place| place.source().name == finding.file);
             let doubt = if is_of_declaration { doubt_of_declaration } else { deployer.doubt }.max(doubt_of_build);
+            if finding.severity == Severity::Error && doubt.is_none() {
+                failures.push((finding.clone(), deployer.clone()));
+            }
             let fails_with_any_values = deployer.tool == Tool::User && helm::reports_syntax_error(&finding);
             findings.push((finding, doubt.filter(|doubt| *doubt != Doubt::GuessedValues || !fails_with_any_values)));
         }
@@ -195,7 +199,7 @@ pub(super) fn assemble(
         &installation,
         context.sources.reviews,
     ));
-    Built { build: all, deployers: listed, read }
+    Built { build: all, deployers: listed, failures, read }
 }
 
 /// Returns the positions of the deployers whose builds fail, although another parent applies the same document to the

@@ -56,7 +56,7 @@ use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
 use crate::input::{Input, Manifest, Pattern, file};
-use crate::inventory::{ClusterKinds, Deployer, Inventory, Opaque, Snapshot};
+use crate::inventory::{ClusterKinds, Deployer, Failure, Inventory, Opaque, Snapshot};
 use crate::parallel;
 use build::Build;
 use object::internal::version::Version;
@@ -160,6 +160,7 @@ struct Context<'a> {
 struct Built {
     build: Build,
     deployers: Vec<Arc<Deployer>>,
+    failures: Vec<Failure>,
     /// The files and the charts that the deployed builds have read. They are recorded only for a review.
     read: HashSet<PathBuf>,
 }
@@ -251,7 +252,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
     };
     let (selection, schemas) = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
-    let Built { mut build, mut deployers, mut read } = build(&mut context, &selection, &parsed);
+    let Built { mut build, mut deployers, failures, mut read } = build(&mut context, &selection, &parsed);
     let mut removed = Vec::new();
     if sources.reviews && !context.previous.is_empty() {
         let files = selection.files.iter().zip(&parsed).map(|(file, content)| Written::new(file, content));
@@ -334,6 +335,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         input,
         coverage,
         deployers,
+        failures,
         removed,
         skipped,
         secrets: build.secrets,

@@ -100,11 +100,18 @@ fn templates(chart: &Path) -> impl Iterator<Item = String> {
 
 /// Reports the values files of a chart that no release has used.
 pub(super) fn report_unused_values(context: &Context<'_>, chart: &Path, build: &mut Build) {
-    for file in environments(chart) {
-        if !context.excludes(&file) && build.covered.insert(paths::canonical(&file)) {
+    let environments = environments(chart);
+    // A release with one of these files reads none of the others.
+    let is_shared = |path: &PathBuf| {
+        !environments.iter().any(|file| file.starts_with(path)) && !files::has_extension(path, &["md"])
+    };
+    let shared =
+        Vec::from_iter(paths::children(chart).into_iter().filter(is_shared).chain(helm::indirect_inputs(chart)));
+    for file in &environments {
+        if !context.excludes(file) && build.covered.insert(paths::canonical(file)) {
             let message = "not checked: no release in the repository uses this values file";
-            build.gap(Gap::UnusedValues, Finding::in_file(Severity::Note, &context.names.of(&file), 0, message));
-            build.opaque(Opaque::Build, vec![context.names.of(&file).into(), chart.to_owned()]);
+            build.gap(Gap::UnusedValues, Finding::in_file(Severity::Note, &context.names.of(file), 0, message));
+            build.opaque(Opaque::Build, [&[context.names.of(file).into()], &shared[..]].concat());
         }
     }
     // A chart's own settings are not manifests, even if it fails to render.

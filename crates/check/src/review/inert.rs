@@ -9,7 +9,7 @@ use crate::input::origin::Origin;
 use crate::input::type_of;
 use crate::inventory::{Deployer, Entry, Snapshot};
 use crate::repository::fields::list;
-use object::{Value, map, yaml};
+use object::{Value, yaml};
 use std::collections::{BTreeSet, HashSet};
 use std::path::Path;
 
@@ -80,22 +80,18 @@ impl<'a> Proofs<'a> {
 
     /// Returns whether the edit of a file can delete no data in any reader, apart from what the review lists.
     pub fn is_inert(&self, path: &Path) -> bool {
-        let versions = self.snapshots.map(|snapshot| documents(snapshot, path));
-        if let [Some(old), Some(new)] = &versions
-            && !(0..2).any(|revision| self.is_in_chart(revision, path) && is_template(path))
-        {
-            if KUSTOMIZATIONS.contains(&files::name(path)) {
-                return self.is_kustomization_inert(path, old.first(), new.first());
-            }
-            if old.iter().chain(new).all(is_object) && !(0..2).any(|revision| self.is_in_chart(revision, path)) {
-                return self.lists_changes(old, new);
-            }
-            if old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_harmless_values(old, new)) {
-                return true;
-            }
+        let is_in_chart = (0..2).any(|revision| self.is_in_chart(revision, path));
+        let [Some(old), Some(new)] = &self.snapshots.map(|snapshot| documents(snapshot, path)) else { return false };
+        // With other values, a template can render anything.
+        if is_in_chart && is_template(path) {
+            false
+        } else if KUSTOMIZATIONS.contains(&files::name(path)) {
+            self.is_kustomization_inert(path, old.first(), new.first())
+        } else if !is_in_chart && old.iter().chain(new).all(is_object) {
+            self.lists_changes(old, new)
+        } else {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_harmless_values(old, new))
         }
-        // Any other file has settings, whose effect depends on the templates of each reader.
-        (0..2).any(|revision| self.is_in_chart(revision, path)) && self.has_inert_builds(path, true)
     }
 
     /// Returns whether the review shows the change of each object of a plain manifest that can hold or deploy data.
@@ -151,12 +147,10 @@ impl<'a> Proofs<'a> {
             let own = Vec::from_iter(own);
             let is_shown = |object: &Value| own.iter().any(|(entry, _)| is_built_from(entry, object));
             let snapshot = self.snapshots[revision];
-            let hides_data = |file: &Path| match self.is_in_chart(revision, file) {
-                true => may_render_data(file, snapshot.get(file).and_then(|state| state.text.as_deref())),
-                false => {
-                    let written = documents(snapshot, file).unwrap_or_default();
-                    written.iter().any(|object| is_object(object) && is_at_stake(object) && !is_shown(object))
-                }
+            let hides_data = |file: &Path| {
+                let written = documents(snapshot, file).unwrap_or_default();
+                self.is_in_chart(revision, file)
+                    || written.iter().any(|object| is_object(object) && is_at_stake(object) && !is_shown(object))
             };
             !self.packed.contains(&std::ptr::from_ref(deployer).addr())
                 && own.iter().all(|(_, status)| allows_data && *status != Status::Dropped)
@@ -206,41 +200,4 @@ fn is_built_from(entry: &Entry, written: &Value) -> bool {
 
 fn is_template(file: &Path) -> bool {
     file.iter().any(|step| step == "templates")
-}
-
-/// Returns whether a file of a chart can yield an object that holds or deploys data, with any values.
-fn may_render_data(file: &Path, text: Option<&str>) -> bool {
-    let name = files::name(file);
-    match text {
-        _ if files::has_extension(file, &["tgz"]) => true,
-        Some(text) if name == "Chart.yaml" => text.contains("dependencies"),
-        _ if !is_template(file) || name == "NOTES.txt" => name == "requirements.yaml",
-        None => true,
-        // Helm renders nothing from such a file, but a template can include its objects.
-        Some(text) if name.starts_with('_') => text.lines().any(|line| line.trim_start().starts_with("kind:")),
-        Some(text) => text.split("\n---").any(may_be_data),
-    }
-}
-
-/// Like [`may_render_data`], for one document of a template.
-fn may_be_data(template: &str) -> bool {
-    let values = |key: &'static str| {
-        template.lines().filter_map(move |line| Some(line.strip_prefix(key)?.trim_matches([' ', '"', '\'', '\r'])))
-    };
-    let is_stateless = |kind: &str| {
-        let is_built_in = |version| !is_at_stake(&map! { "apiVersion" => version, "kind" => kind }.into());
-        // The fields of these kinds decide whether they have data.
-        !["List", "StatefulSet"].contains(&kind) && !kind.contains("{{") && values("apiVersion:").any(is_built_in)
-    };
-    let is_silent = |line: &str| {
-        let action = line.trim().strip_prefix("{{").map(|action| action.trim_start_matches(['-', ' ']));
-        let keywords = ["$", "/*", "else", "end", "if ", "range ", "with "];
-        action.map_or(line.trim().is_empty() || line.starts_with(['#', '-']), |it| {
-            keywords.iter().any(|word| it.starts_with(word))
-        })
-    };
-    match values("kind:").next() {
-        Some(_) => !values("kind:").all(is_stateless),
-        None => !template.lines().all(is_silent),
-    }
 }

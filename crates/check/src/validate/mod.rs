@@ -12,7 +12,7 @@ use crate::input::{Input, Manifest, is_crd, type_of};
 use crate::inventory::pairing::{Pairing, Revision};
 use crate::inventory::servers::{Planner, Server, defined_in_scope, defined_type};
 use crate::inventory::{
-    self, Deployer, Entry, Extent, Inventory, Method, Removed, Request, Retained, Site, Snapshot, Tool, Update,
+    self, Deployer, Entry, Extent, Failure, Inventory, Method, Removed, Request, Retained, Site, Snapshot, Tool, Update,
 };
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
@@ -53,7 +53,8 @@ impl Default for Options {
 pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> Result<Outcome, StartError> {
     let settings = Settings { options: options.clone(), ..Settings::default() };
     let files = &Snapshot::new();
-    let subject = |input| Subject { input, deployers: &[], removed: &[], skipped: &[], secrets: &[], files };
+    let subject =
+        |input| Subject { input, deployers: &[], failures: &[], removed: &[], skipped: &[], secrets: &[], files };
     let check = Check {
         current: subject(input),
         previous: previous.map(subject),
@@ -83,6 +84,7 @@ pub(crate) type Judged = Vec<(Diagnostic, Judgement)>;
 struct Subject<'a> {
     input: &'a Input,
     deployers: &'a [Arc<Deployer>],
+    failures: &'a [Failure],
     removed: &'a [Removed],
     skipped: &'a [Manifest],
     secrets: &'a [Value],
@@ -135,14 +137,16 @@ impl Responses {
 impl<'a> Check<'a> {
     /// Reads the schema locations.
     pub fn new(current: &'a Inventory, previous: Option<&'a Inventory>, settings: &'a Settings) -> Self {
-        let subject = |Inventory { input, deployers, removed, skipped, secrets, files, .. }: &'a Inventory| Subject {
-            input,
-            deployers,
-            removed,
-            skipped,
-            secrets,
-            files,
-        };
+        let subject =
+            |Inventory { input, deployers, failures, removed, skipped, secrets, files, .. }: &'a Inventory| Subject {
+                input,
+                deployers,
+                failures,
+                removed,
+                skipped,
+                secrets,
+                files,
+            };
         Check {
             current: subject(current),
             previous: previous.map(subject),
@@ -216,7 +220,8 @@ impl<'a> Check<'a> {
                 self.review_additions([old, new], &pairing, &mut judged, runner)?;
             }
             self.review_interim(&review, edits, version, &mut effects, &mut judged, runner)?;
-            baseline::merge_findings(&mut findings, &previous.input.findings, settings);
+            let failures = [previous.failures, self.current.failures];
+            baseline::merge_findings(&mut findings, &previous.input.findings, failures, &pairing, settings);
         }
         findings.extend(effects.findings);
         // A change can cause a finding about an object that it does not edit.

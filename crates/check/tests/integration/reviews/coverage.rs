@@ -4,12 +4,15 @@ use super::*;
 
 /// Returns the exit code of a review with `--require-coverage`.
 fn exit_code(files: &Files, edits: &Files, accepted: &[&str]) -> u8 {
+    exit_code_with(true, files, edits, accepted)
+}
+
+fn exit_code_with(require_coverage: bool, files: &Files, edits: &Files, accepted: &[&str]) -> u8 {
     let roots = [repository(files), repository(&[files, edits].concat())];
-    let [old, new] =
-        roots.each_ref().map(|it| read_repository(&Sources { require_coverage: true, ..sources(it.path()) }));
+    let [old, new] = roots.each_ref().map(|it| read_repository(&Sources { require_coverage, ..sources(it.path()) }));
     let settings = Settings {
         reviews: true,
-        require_coverage: true,
+        require_coverage,
         accepted: accepted.iter().map(|name| (*name).to_owned()).collect(),
         path_prefixes: roots.iter().map(|root| format!("{}/", root.path().display())).collect(),
         ..Settings::default()
@@ -356,5 +359,15 @@ fn no_crd_in_a_directory_of_schemas_is_silently_ignored() {
         assert_eq!(severities(&report, "Required value"), Vec::from_iter(is_used.then_some("error")), "{report}");
         assert_eq!(severities(&report, "may have a CRD"), Vec::from_iter((!is_used).then_some("note")), "{report}");
         expect(&report, "other_v1.json", false);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_old_error_of_a_build_is_new_for_a_further_deployer() {
+    let further = APPLICATION.replace("name: shop", "name: second");
+    let files = [("argo/first.yaml", APPLICATION), ("apps/kustomization.yaml", "resources: [gone.yaml]")];
+    for (text, expected) in [(&*further, 1), (CONFIG_MAP, 0)] {
+        assert_eq!(exit_code_with(false, &files, &[("argo/second.yaml", text)], &[]), expected, "{text}");
     }
 }

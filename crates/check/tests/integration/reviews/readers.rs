@@ -57,12 +57,12 @@ fn a_reader_needs_a_proof_that_it_is_confined() {
 
 #[test]
 #[ignore = "needs helm"]
-fn the_content_of_a_chart_or_an_edit_can_prove_it_harmless() {
+fn only_the_content_of_an_edit_can_prove_it_harmless_for_a_chart() {
     let plugin = application("prod", "path: prod, plugin: {name: helmfile}");
     let renamed = VALUES.replace("data", "store");
     for (template, values, is_unknown) in [
         (optional_claim(), VALUES.replace("web:1", "web:2"), false),
-        (CONFIG_MAP.to_owned(), renamed.clone(), false),
+        (CONFIG_MAP.to_owned(), renamed.clone(), true),
         (format!("{CONFIG_MAP}---\n{{{{ with .Values.extra }}}}\n{{{{ toYaml . }}}}\n{{{{ end }}}}"), renamed, true),
     ] {
         expect(&review_chart(&template, &plugin, &values), MAY_READ, is_unknown);
@@ -284,5 +284,17 @@ fn a_resource_set_depends_on_the_values_of_its_releases() {
         ];
         let report = review(&files, &[("dev/values.yaml", &values("c"))]);
         assert_eq!(report.contains("the objects that a controller creates"), is_unknown, "{spec}: {report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_unused_values_file_does_not_depend_on_the_others() {
+    let known = application("dev", "path: chart, helm: {valueFiles: [values-dev.yaml]}");
+    let values = [("chart/values.yaml", VALUES), ("chart/values-dev.yaml", "a: 1"), ("chart/values-prod.yaml", "a: 1")];
+    let files = [&[("argo/dev.yaml", &*known), CHART, (TEMPLATE, CONFIG_MAP)], &values[..]].concat();
+    for (file, is_unknown) in [("values-dev.yaml", false), ("values-prod.yaml", true), ("values.yaml", true)] {
+        let report = review(&files, &[(&format!("chart/{file}"), "a: 2")]);
+        assert_eq!(severities(&report, "not compared").contains(&"warning".into()), is_unknown, "{file}: {report}");
     }
 }
