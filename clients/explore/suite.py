@@ -1104,7 +1104,7 @@ def test_an_eviction_stops_pods(work: Path) -> None:
 
 def test_an_absent_number_that_stops_every_pod_is_no_result(work: Path) -> None:
     result = explore(work, 2, "--operator=./settings.py zero-by-default", "--edits=3", "small.yaml")
-    expect(result.stderr, "Deployment default/db is left without a ready Pod", "(without spec)")
+    expect(result.stderr, "Deployment default/db is left without a ready Pod", "(without spec.replicas)")
 
 
 def test_a_password_that_a_probe_loses_is_no_result(work: Path) -> None:

@@ -204,17 +204,11 @@ impl Walk<'_> {
                 changes.push(change);
             }
             if !current[key].is_null() && !items(&schema["required"]).iter().any(|it| it == key) {
-                // Server-side apply turns an object that loses its last field into null, which validation rejects.
-                let is_last = current.as_object().is_some_and(|fields| fields.len() == 1);
-                let removed = if is_last { path } else { &leaf };
-                // Any other parent has a removal of its own.
-                if !is_last || path.len() == 1 {
-                    let edit = Some((removed.to_vec(), None));
-                    // Near the top, an object is a whole feature. Operators often forget that it can be absent.
-                    let is_section = current[key].is_object() && path.len() <= 2;
-                    let reach = if is_section { Reach::Structure } else { Reach::Setting };
-                    changes.push(Change { edit, leaf, is_in_sample: true, is_offered: true, reach });
-                }
+                // Near the top, an object is a whole feature. Operators often forget that it can be absent.
+                let is_section = current[key].is_object() && path.len() <= 2;
+                let reach = if is_section { Reach::Structure } else { Reach::Setting };
+                let edit = Some((leaf.clone(), None));
+                changes.push(Change { edit, leaf, is_in_sample: true, is_offered: true, reach });
             }
         }
         changes
@@ -404,7 +398,7 @@ mod tests {
             ("r: {type: integer, multipleOf: 5}", "{r: 5}", "with spec.r=10"),
             ("a: {type: integer, minimum: 10, exclusiveMinimum: true}", "{}", "with spec.a=11"),
             ("a: {type: boolean, default: true}", "{}", "with spec.a=false"),
-            ("a: {type: boolean}", "{a: false}", "with spec.a=true; without spec"),
+            ("a: {type: boolean}", "{a: false}", "with spec.a=true; without spec.a"),
             ("a: {type: boolean}", "{a: false, r: 1}", "with spec.a=true; without spec.a; with spec.r=2"),
             ("r: {type: string, enum: [x, z]}", "{r: x}", r#"with spec.r="z""#),
             ("r: {type: string}", "{r: 'db:1.09-slim'}", r#"with spec.r="db:1.10-slim""#),
@@ -426,7 +420,7 @@ mod tests {
                 r#"with spec.a={"b":2}; with spec.a={"b":2,"c":true}"#,
             ),
             ("r: {type: integer}", "null", r#"with spec={"r":2}"#),
-            ("", "{r: {unknown: 1}}", "with spec.r.unknown=2"),
+            ("", "{r: {unknown: 1}}", "with spec.r.unknown=2; without spec.r.unknown"),
         ] {
             let edits = generate(properties, spec, 0).into_iter();
             let edits: Vec<_> = edits.map(|it| it.edit.map_or("none".to_owned(), |edit| edit.to_string())).collect();
@@ -442,7 +436,7 @@ mod tests {
             (
                 "r: {type: object, additionalProperties: {type: string}}",
                 "{r: {a: pw73619284}}",
-                r#"with spec.r.a="explore"; with spec.r.explore="explore""#,
+                r#"with spec.r.a="explore"; without spec.r.a; with spec.r.explore="explore""#,
             ),
             (
                 "r: {type: array, items: {type: string}}",

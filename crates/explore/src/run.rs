@@ -396,7 +396,10 @@ impl Run<'_> {
     async fn begin(&mut self, step: usize) -> Result<(), Stop> {
         self.last_step = step;
         match step.checked_sub(1) {
-            Some(index) => self.user.enqueue(step, self.actions[index].after(self.actions[..index].last())),
+            Some(index) => {
+                let action = &self.actions[index];
+                self.user.enqueue(step, action.after(self.actions[..index].iter().rfind(|it| it.overlaps(action))));
+            }
             None => self.start_operator().await?,
         }
         Ok(())

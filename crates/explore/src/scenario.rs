@@ -209,7 +209,7 @@ impl Action {
         Some(Action { step: Step::Delete(path.clone()), edits: Vec::new(), ..self.clone() })
     }
 
-    /// Returns this step as it is taken after another one.
+    /// Returns this step as it is taken after the previous one with any of its objects.
     pub fn after(&self, previous: Option<&Action>) -> Action {
         let Some(previous) = previous.filter(|previous| previous.step == self.step) else { return self.clone() };
         let common = previous.edits.iter().zip(&self.edits).take_while(|(old, new)| old == new).count();

@@ -62,8 +62,9 @@ impl Transition<'_> {
             if matches!(fault, Fault::Restart {} | Fault::DeletedChild { .. }) && steps.is_empty() {
                 differences.extend(baseline.removed(after));
             }
-            for workload in baseline.stopped(steps.clone(), after) {
-                let list = if self.may_stop(fault, &workload) { &mut judgement.hints } else { &mut differences };
+            for (workload, loses_more) in baseline.stopped(steps.clone(), after) {
+                let is_excused = self.may_stop(fault, &workload, loses_more);
+                let list = if is_excused { &mut judgement.hints } else { &mut differences };
                 list.push(Symptom::stopped_pods(workload));
             }
         }
@@ -118,13 +119,14 @@ impl Transition<'_> {
     }
 
     /// Returns whether a fault can give a correct operator a reason to stop the Pods of a workload.
-    fn may_stop(&self, fault: &Fault, workload: &Id) -> bool {
+    fn may_stop(&self, fault: &Fault, workload: &Id, loses_more: bool) -> bool {
         match fault {
             Fault::StaleRestart { from, .. } => !self.baseline.is_unchanged(workload, *from..self.steps.end),
             // The new version may roll out a configuration, or run a migration.
             Fault::Upgrade {} => self.after.is_reconfigured_since(self.before),
+            // The operator may add too many Pods, and remove them again.
             Fault::LateWatch { .. } | Fault::ExpiredWatch { .. } => {
-                !self.baseline.is_unchanged(workload, self.steps.clone())
+                !loses_more && !self.baseline.is_unchanged(workload, self.steps.clone())
             }
             // After a failed request, an operator may undo an unfinished installation.
             _ => !fault.restarts() && !self.before.objects.iter().any(|old| workload.stands_for(&old.id)),
@@ -281,6 +283,25 @@ mod tests {
     }
 
     #[test]
+    fn a_lagging_watch_excuses_no_further_deleted_pods() {
+        let state = |words: &str, deleted: usize| {
+            let mut state = run(words, 1).remove(0);
+            let workload = state.objects[0].id.clone();
+            let pod = |number| Id { kind: "Pod".into(), name: format!("a-{number}"), ..workload.clone() };
+            state.deleted_pods.extend((0..deleted).map(|number| (pod(number), workload.clone())));
+            state
+        };
+        let reference = [state("StatefulSet:spec.replicas=3", 0), state("StatefulSet:spec.replicas=2 stop", 1)];
+        let baseline = &Baseline::new(&[&reference], None);
+        for (deleted, symptoms) in [(1, 0), (3, 1)] {
+            let after = &state("StatefulSet:spec.replicas=2 stop", deleted);
+            let transition = Transition { baseline, steps: 1..2, before: &reference[0], after, deleted_child: None };
+            let judgement = transition.judge(Some(&Fault::LateWatch { resource: None }), Strictness::Strict);
+            assert_eq!(judgement.symptoms.len(), symptoms, "{deleted}");
+        }
+    }
+
+    #[test]
     fn a_claim_that_returns_after_its_resource_is_deleted_may_be_missing() {
         let set = "StatefulSet:spec.volumeClaimTemplates.0.metadata.name=data";
         let (of_set, other) =
@@ -321,6 +342,8 @@ mod tests {
             ("metadata.labels.generation=1", "metadata.labels.generation=2", false, 0),
             (restarted, "metadata.name=a", false, 0),
             ("metadata.name=a", restarted, false, 1),
+            ("metadata.name=a", "status.currentReplicas=2", false, 0),
+            ("status.readyReplicas=2", "status.readyReplicas=1", false, 1),
             ("spec.replicas=2", "spec.replicas=1", false, 1),
         ] {
             let reference = run(&format!("> Deployment:{usual}"), 1);

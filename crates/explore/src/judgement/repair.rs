@@ -56,9 +56,9 @@ impl<'a> Repair<'a> {
             _ if is_lost || difference.is_outdated_copy() => Weight::Harm,
             (_, Symptom::Regenerated { .. }) if self.fault.deletes(object) => Weight::Expected,
             _ if lacks_trace(self.transition, difference) => Weight::Hint,
-            _ if self.fault.deletes(object) => Weight::Harm,
+            _ if self.fault.deletes(object) && !difference.is_in_status() => Weight::Harm,
             _ if is_placement(difference) => Weight::Hint,
-            _ if difference.is_in_status() => self.weigh_status(difference),
+            _ if difference.is_in_status() => self.weigh_status(object, difference),
             (_, Symptom::Field { field, .. }) if is_within(field, "metadata.annotations") => Weight::Hint,
             // A rollout restarts the Pods that need the new child.
             (_, Symptom::Field { field, expected: None, .. }) if field.contains(".metadata.annotations.") => {
@@ -69,14 +69,16 @@ impl<'a> Repair<'a> {
         }
     }
 
-    /// Returns the significance of a difference in the status of another object. It may only gain a record of the repair.
-    fn weigh_status(&self, difference: &Symptom) -> Weight {
+    /// Returns the significance of a difference in a status. It may only gain a record of the repair.
+    fn weigh_status(&self, object: &Id, difference: &Symptom) -> Weight {
         let state = self.transition.after;
         let number = |value: &Option<String>| value.as_deref()?.parse::<u64>().ok();
         match difference {
             _ if is_setback(difference, Some(state)) => Weight::Harm,
             _ if self.lacks_traces => Weight::Hint,
             _ if !inputs::may_be_intended(difference, state, false, false) => Weight::Harm,
+            // The cluster counts the Pods of a new workload by other revisions.
+            _ if object.is_workload() && self.fault.deletes(object) => Weight::Hint,
             Symptom::Field { expected: None, .. } => Weight::Hint,
             Symptom::Field { actual, expected, .. } if number(actual) > number(expected) => Weight::Hint,
             _ => Weight::Doubt,

@@ -160,8 +160,8 @@ impl Interceptor {
         let Some(commit) = commits.next() else { return (response, false) };
         // An eviction marks its Pod before it deletes it, and the deletion of a collection has a commit for each object.
         let has_further_commits = resource == "pods/eviction" || verb == "deletecollection";
-        let further = commits.filter(|_| has_further_commits).map(|it| it.stops.clone());
-        let stopped = Vec::from_iter(further.chain([commit.stops.clone()]).flatten().filter(|_| !is_user));
+        let own = commits.filter(|_| has_further_commits).map(|it| &*it).chain([&*commit]).filter(|_| !is_user);
+        let stopped = Vec::from_iter(own.filter_map(|it| Some((it.stops.clone()?, it.id.clone()))));
         commit.request = Some(request);
         let writes = if is_user { &mut activity.user_writes } else { &mut activity.writes };
         writes.push(Write {
@@ -172,7 +172,7 @@ impl Interceptor {
             change: commit.change,
             is_locked,
         });
-        stopped.into_iter().for_each(|workload| journal.note_stop(workload));
+        stopped.into_iter().for_each(|(workload, written)| journal.note_stop(workload, written));
         (response, true)
     }
 

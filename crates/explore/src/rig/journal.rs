@@ -291,8 +291,11 @@ impl Journal {
         }
     }
 
-    /// Records that the operator has stopped Pods of a workload.
-    pub fn note_stop(&mut self, workload: Id) {
+    /// Records that the operator has stopped Pods of a workload by a write to an object.
+    pub fn note_stop(&mut self, workload: Id, written: Id) {
+        if written.builtin_kind() == "Pod" {
+            self.recent.deleted_pods.insert(written, workload.clone());
+        }
         self.recent.stopped.insert(workload);
     }
 

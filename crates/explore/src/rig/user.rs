@@ -168,7 +168,8 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<Vec<Lost
 /// Returns a live object after a generated edit or its revert, if the step is one.
 ///
 /// Such a step replaces its field, as `kubectl edit` does. Server-side apply would keep the parts that the operator has
-/// come to own by updating the object, so that the operator would never see the edit.
+/// come to own by updating the object, so that the operator would never see the edit. It would also turn an object that
+/// loses its last field into null.
 fn edited(action: &Action, id: &Id, manifest: &Value, live: &Value) -> Option<Value> {
     let mut changes = action.changes.iter().filter(|edit| edit.kind == id.kind && edit.name == id.name);
     let first = changes.next()?.copy(manifest, live).ok()?;

@@ -10,10 +10,9 @@ use crate::reference;
 use crate::report::last_error;
 use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object};
+use crate::state::{Checkpoint, Id, Object, is_within};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, evidence, inputs, shortcoming, workloads};
-use serde_json::Value;
 use std::collections::BTreeSet;
 use std::slice;
 use std::sync::Arc;
@@ -321,7 +320,7 @@ impl History<'_> {
             let mut stalled =
                 &workloads::stalled(slice::from_ref(&fresh)) - &workloads::stalled(slice::from_ref(before));
             // Any other edit may ask for no Pods, but an absent number becomes 0 by an oversight.
-            if removes_number(&case.candidate, before) {
+            if case.candidate.edit.as_ref().is_some_and(|edit| removes_number(edit, before, &fresh)) {
                 stalled.extend(workloads::scaled_to_zero(before, &fresh));
             }
             self.search.note_stalled_workloads(
@@ -438,10 +437,13 @@ impl History<'_> {
     }
 }
 
-/// Returns whether an edit removes a field that has a number in a state.
-fn removes_number(candidate: &Candidate, state: &Checkpoint) -> bool {
-    let Some(edit) = &candidate.edit else { return false };
-    let path = format!(".{}", candidate.leaf.join("."));
-    let mut edited = state.objects.iter().filter(|it| it.id.kind == edit.kind && it.id.name == edit.name);
-    edit.value.is_none() && edited.any(|object| object.fields.get(&path).is_some_and(Value::is_number))
+/// Returns whether an edit removes a number of one state that has no default in another.
+fn removes_number(edit: &Edit, before: &Checkpoint, after: &Checkpoint) -> bool {
+    let removed = format!(".{}", edit.field.join("."));
+    let [old, new] = [before, after].map(|state| {
+        let edited = state.objects.iter().filter(|it| it.id.kind == edit.kind && it.id.name == edit.name);
+        let numbers = edited.flat_map(|object| &object.fields).filter(|(_, value)| value.is_number());
+        BTreeSet::from_iter(numbers.map(|(path, _)| path).filter(|path| is_within(path, &removed)))
+    });
+    edit.value.is_none() && !old.is_subset(&new)
 }

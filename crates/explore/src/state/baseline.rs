@@ -30,6 +30,8 @@ pub(crate) struct Checkpoint {
     pub renewed: Vec<(Id, String)>,
     /// The workloads whose Pods the operator has stopped, and such Pods without a workload.
     pub stopped: BTreeSet<Id>,
+    /// The Pods that the operator has deleted or evicted, each with its entry in `stopped`.
+    pub deleted_pods: BTreeMap<Id, Id>,
     /// The custom resources that have got a new warning Event about a volume after their creation, in any step so far.
     pub volume_warnings: BTreeSet<Id>,
 }
@@ -184,18 +186,25 @@ impl Baseline {
     }
 
     /// Finds the workloads whose Pods the operator has stopped during `steps`, although every reference leaves them
-    /// running, or always keeps more of them.
-    pub fn stopped(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<Id> {
-        let View { stopped, fewest_pods, .. } = View::new(after, &self.names);
-        let undercuts = |id: &Id| {
+    /// running. Each has whether it loses more of its Pods than in any reference, which also counts if those stop some.
+    pub fn stopped(&self, steps: Range<usize>, after: &Checkpoint) -> Vec<(Id, bool)> {
+        let actual = View::new(after, &self.names);
+        let has_fewer_replicas = |id: &Id| {
             let views = self.runs.iter().flat_map(|run| &run[steps.start.min(steps.end - 1)..steps.end]);
             let earlier = self.runs.iter().filter_map(|run| run[steps.start.saturating_sub(1)].objects.get(id));
             // It is `None` if a reference lacks the workload after one of the steps.
             let usual = views.map(|view| view.fewest_pods.get(id).copied());
             let usual = usual.chain(earlier.map(|workload| Some(workload.desired_pods()))).min().flatten();
-            fewest_pods.get(id).zip(usual).is_some_and(|(fewest, usual)| *fewest < usual)
+            actual.fewest_pods.get(id).zip(usual).is_some_and(|(fewest, usual)| *fewest < usual)
         };
-        stopped.into_iter().filter(|id| self.keeps_running(id, &steps) || undercuts(id)).collect()
+        let has_more_deletions = |id: &Id| {
+            self.runs.iter().all(|run| {
+                let usual: usize = run[steps.clone()].iter().map(|view| count(&view.deleted_pods, id)).sum();
+                run[steps.end - 1].counts.contains_key(id) && count(&actual.deleted_pods, id) > usual
+            })
+        };
+        let stopped = actual.stopped.iter().map(|id| (id.clone(), has_fewer_replicas(id) || has_more_deletions(id)));
+        stopped.filter(|(id, loses_more)| *loses_more || self.keeps_running(id, &steps)).collect()
     }
 
     /// Returns whether a workload exists before `steps`, and no reference reconfigures it or stops its Pods in them.

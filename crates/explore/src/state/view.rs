@@ -32,6 +32,8 @@ pub(super) struct View {
     /// The number of changes of each digest.
     pub renewed: BTreeMap<(Id, String), usize>,
     pub stopped: BTreeSet<Id>,
+    /// The number of Pods of each workload that the operator has deleted, without those that it has just created.
+    pub deleted_pods: BTreeMap<Id, usize>,
     /// The fewest Pods that each workload has asked for since the previous checkpoint. It is 0 after a deletion.
     pub fewest_pods: BTreeMap<Id, u64>,
 }
@@ -90,6 +92,9 @@ impl View {
         view.updated = checkpoint.updated.iter().map(|(id, path)| (aliases.id(id), path.clone())).collect();
         let is_duplicate = |id: &Id| aliases.id(id) != *id && checkpoint.created.iter().any(|new| new.id == *id);
         view.stopped = checkpoint.stopped.iter().filter(|id| !is_duplicate(id)).map(|id| aliases.id(id)).collect();
+        for (_, workload) in checkpoint.deleted_pods.iter().filter(|(pod, _)| !is_duplicate(pod)) {
+            *view.deleted_pods.entry(aliases.id(workload)).or_default() += 1;
+        }
         let versions = checkpoint.versions.iter().map(|version| (&version.object, version.exists));
         let versions = versions.chain(checkpoint.deleted.iter().map(|object| (object, false)));
         for (object, exists) in versions.chain(checkpoint.objects.iter().map(|object| (object, true))) {
