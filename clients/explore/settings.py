@@ -156,7 +156,7 @@ def reconcile(database: Json) -> None:
             send("DELETE", f"{CONFIG_MAPS}/other", tolerated=404)
         send("POST", CONFIG_MAPS, {"metadata": {"name": "other", "ownerReferences": [owner]}}, tolerated=409)
     if "initializes" in BUGS and not old:
-        template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "init", "image": "db"}]}}
+        template: Json = {"spec": {"restartPolicy": "Never", "containers": [{"name": "init", "image": "db"}]}}
         send("POST", JOBS, {"metadata": {"generateName": "init-", "ownerReferences": [owner]}, "spec": {"template": template}})
     if "suspends" in BUGS and database["spec"].get("suspend") and (not old or "suspend" in old):
         return
