@@ -33,11 +33,10 @@ pub(crate) fn merge_findings<'a>(
         |(error, deployer): &Failure, site: &Site| (key(error), relative(format!("{} {}", site.name, deployer.name)));
     let stopped: HashSet<_> = previous.iter().map(|failure| case(failure, pairing.site(&failure.1))).collect();
     let spread = current.iter().filter(|failure| !stopped.contains(&case(failure, &failure.1.site)));
-    let spread: HashSet<_> = spread.map(|(error, _)| (&error.file, error.line, &error.name)).collect();
+    let spread: HashSet<_> = spread.map(|(error, _)| (key(error), error.line)).collect();
     for finding in findings.iter_mut().filter(|finding| matches!(finding.severity, Severity::Error | Severity::Warning))
     {
-        let has_spread =
-            finding.severity == Severity::Error && spread.contains(&(&finding.file, finding.line, &finding.name));
+        let has_spread = finding.severity == Severity::Error && spread.contains(&(key(finding), finding.line));
         if known.contains(&key(finding)) && !has_spread {
             finding.severity = Severity::Note;
             finding.message += &format!("; {REASON}");

@@ -157,6 +157,8 @@ pub(crate) fn judge(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement>
     Some(match judgement.severity {
         _ if !is_old => judgement,
         Severity::Error | Severity::Unchecked if may_hide && facts.settings.require_coverage => judgement,
+        // A doubt about the old rejection does not make the edit valid.
+        Severity::Warning if may_hide && diagnostic.severity == Severity::Error => excuse(Severity::Warning),
         Severity::Error if may_hide => excuse(Severity::Warning),
         // The edit itself is not applied.
         Severity::Warning if is_edited && diagnostic.cause == Cause::FailedMerge => judgement,

@@ -106,7 +106,8 @@ fn may_apply(file: &Path, text: &str, objects: &[&Value], target: &Path) -> bool
 }
 
 /// Returns the deployers in a file that name a checked path, or a path above or within one. A template counts as one
-/// deployer, and so does each file at the top of its chart, which may have its values.
+/// deployer, and so does each file at the top of its chart, which may have its values, and a kustomization that includes
+/// a checked path.
 fn declarations(context: &Context<'_>, path: &Path) -> Vec<Declaration> {
     let is_yaml = files::has_extension(path, &["yaml", "yml"]) && path.is_file();
     let Some(top) = context.sources.work_tree.as_ref().filter(|_| is_yaml) else { return Vec::new() };
@@ -133,6 +134,12 @@ fn declarations(context: &Context<'_>, path: &Path) -> Vec<Declaration> {
         let templates = paths::expand(&path.with_file_name("templates"), "**/*");
         let is_input = templates.iter().flat_map(std::fs::read_to_string).any(|text| may_name_checked_path(&text));
         return Vec::from_iter(is_input.then(template));
+    }
+    if files::KUSTOMIZATIONS.contains(&files::name(path)) {
+        let is_checked =
+            |word: &str| path.with_file_name(word).canonicalize().is_ok_and(|it| context.names.is_checked(&it));
+        let is_overlay = !context.names.is_checked(path) && words(&content).any(is_checked);
+        return Vec::from_iter(is_overlay.then(template));
     }
     if !mentions_tool(&content) {
         return Vec::new();

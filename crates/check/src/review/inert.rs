@@ -90,8 +90,14 @@ impl<'a> Proofs<'a> {
         } else if !is_in_chart && old.iter().chain(new).all(is_object) {
             self.lists_changes(old, new)
         } else {
-            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_harmless_values(old, new))
+            self.has_harmless_fields(path)
         }
+    }
+
+    /// Returns whether the edit of a file changes only fields such as images and compute resources.
+    pub fn has_harmless_fields(&self, path: &Path) -> bool {
+        let [Some(old), Some(new)] = &self.snapshots.map(|snapshot| documents(snapshot, path)) else { return false };
+        old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_harmless_values(old, new))
     }
 
     /// Returns whether the review shows the change of each object of a plain manifest that can hold or deploy data.
@@ -180,7 +186,9 @@ fn has_harmless_values(old: &Value, new: &Value) -> bool {
     // Unlike in an object, no top-level key is special. A nested version can be that of a chart.
     let is_harmless =
         |field: &String| harmless::allows_any_value(&format!("values.{field}")) && !field.ends_with(".version");
-    changed_fields(old, new).iter().all(|field| !field.is_empty() && is_harmless(field))
+    // These replace images, in a kustomization or in the overrides of an Application.
+    let is_image = |field: &String| ["images[", "kustomize.images"].iter().any(|start| field.starts_with(start));
+    changed_fields(old, new).iter().all(|field| !field.is_empty() && (is_harmless(field) || is_image(field)))
 }
 
 fn is_object(document: &Value) -> bool {

@@ -50,17 +50,26 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
             found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
         }
         let (named_by, others): (Vec<_>, Vec<_>) = unknown.iter().partition(|reader| is_among(reader.inputs, path));
-        if is_documentation(path) || named_by.iter().any(|reader| reader.may_delete) {
+        if is_documentation(path) {
             continue;
         }
+        let is_named = !named_by.is_empty();
         let outside = outside.as_ref().filter(|_| state.is_checked);
+        let is_read = states.iter().any(|state| state.is_read);
         let is_in_chart = || path.ancestors().any(|directory| review.has_path(&directory.join("Chart.yaml")));
-        if let Some(Reader { name, site, .. }) = outside.filter(|_| is_in_chart()) {
-            let subject = format!("a chart that {name} may render with other values");
+        // Its patches can reach every deployer below it, so the known builds do not show what an edit deletes.
+        let subject = outside.and_then(|Reader { name, site, .. }| match is_in_chart() {
+            true => Some((site, format!("a chart that {name} may render with other values"))),
+            false => ((is_read || is_named) && !proofs.has_harmless_fields(path))
+                .then(|| (site, format!("a file that {name} may apply with other settings"))),
+        });
+        if let Some((site, subject)) = subject {
             found.push(about_file(state, site, affecting(&subject, true)));
             continue;
         }
-        let is_read = states.iter().any(|state| state.is_read);
+        if named_by.iter().any(|reader| reader.may_delete) {
+            continue;
+        }
         // A link can lead to a directory.
         let is_manifest = is_read || states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
         let risk = |reader: &&Reader| (reader.scope.covers(is_manifest), reader.may_delete);
@@ -68,7 +77,6 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         let others = others.into_iter().filter(|reader| reader.is_incomplete || reader.scope.covers(is_manifest));
         let readers = others.chain(outside.filter(|_| !is_read));
         let Some(reader @ Reader { name, site, .. }) = readers.rev().max_by_key(risk) else { continue };
-        let is_named = !named_by.is_empty();
         let (severity, reason) = match risk(&reader) {
             (true, _) if is_read && accepts_proofs && proofs.is_inert(path) => continue,
             (true, true) => (Severity::Warning, format!("{name} may read it, and delete objects that may hold data")),

@@ -134,3 +134,24 @@ fn the_inputs_of_an_outside_deployer_are_not_compared() {
         assert_eq!(report.contains("a possible input"), is_reported, "{file}: {content}\n{report}");
     }
 }
+
+#[test]
+fn a_parent_or_an_overlay_outside_the_checked_paths_may_patch_their_deployers() {
+    let child = APPLICATION.replace("path: apps", "path: children/shop").replace("{prune: true}", "{}");
+    let parent = parent();
+    for outside in [("clusters/root.yaml", &*parent), ("clusters/kustomization.yaml", "resources: [../children]")] {
+        let files = [
+            outside,
+            ("children/shop.yaml", &child),
+            ("children/shop/a.yaml", CLAIM),
+            ("children/shop/b.yaml", DEPLOYMENT),
+        ];
+        let bumped = DEPLOYMENT.replace("image: web", "image: next");
+        for (edit, is_unknown) in
+            [(("children/shop/a.yaml", CONFIG_MAP), true), (("children/shop/b.yaml", &bumped), false)]
+        {
+            let report = compare_path("children", &files, &[&files[..], &[edit]].concat());
+            expect(&report, "may apply with other settings", is_unknown);
+        }
+    }
+}

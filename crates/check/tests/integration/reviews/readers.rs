@@ -298,3 +298,12 @@ fn an_unused_values_file_does_not_depend_on_the_others() {
         assert_eq!(severities(&report, "not compared").contains(&"warning".into()), is_unknown, "{file}: {report}");
     }
 }
+
+#[test]
+fn a_placeholder_that_cannot_be_decoded_does_not_excuse_an_edit() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, type: Opaque, data: {a: '<path:db#a>'}}";
+    let files = [("argo/dev.yaml", &*application("dev", "path: dev")), ("dev/a.yaml", secret)];
+    let edited = secret.replace("Opaque", "example.com/other");
+    assert_eq!(severities(&review(&files, &[("dev/a.yaml", &edited)]), "illegal base64"), ["warning"]);
+    assert_eq!(severities(&review(&files, &[("dev/b.yaml", CONFIG_MAP)]), "illegal base64"), ["note"]);
+}
