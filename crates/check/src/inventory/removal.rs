@@ -125,6 +125,13 @@ impl Deployer {
         if self.request_for(new) == (Request { method: Method::Replace, update: Update::Force }) {
             return Some("Replace=true with Force=true deletes it and creates it again in each sync");
         }
+        // Argo CD may apply a root, and obeys these options whatever its Application has.
+        let asks_for_it = ["Replace=true", "Force=true"].iter().all(|option| has_argo_option(new, option));
+        if self.tool == Tool::User && asks_for_it && !is_updated_in_place(new) {
+            return Some(
+                "if Argo CD applies it, Replace=true with Force=true deletes it and creates it again in each sync",
+            );
+        }
         let in_either = |option: fn(&Self, &Value) -> bool| option(self, old) || option(self, new);
         let is_replaced = self.tool == Tool::Argo && in_either(Self::may_replace) && in_either(Self::may_force);
         (is_replaced && !is_updated_in_place(new)).then_some(

@@ -43,6 +43,7 @@ impl<'a> Outside<'a> {
             let text = String::from_utf8_lossy(&content);
             readers.iter().any(|(file, found)| {
                 may_apply(path, &text, &objects, file)
+                    || is_added_by(file, found, path)
                     || found.iter().any(|deployer| deployer.may_read(path, &text, &objects))
             })
         };
@@ -83,6 +84,20 @@ impl Declaration {
     }
 }
 
+/// Returns whether a file is a patch or another part of the kustomization in `reader`, or is in a component that one of
+/// its `deployers` adds.
+fn is_added_by(reader: &Path, deployers: &[Declaration], file: &Path) -> bool {
+    let is_of_component = |deployer: &Declaration| {
+        let components = nodes(&deployer.object, |_, _| false).filter(|(key, _)| *key == "components");
+        let mut names = components.filter_map(|(_, component)| Path::new(component.as_str()?).file_name());
+        names.any(|name| file.iter().any(|step| step == name))
+    };
+    let is_part = |word: &str| reader.with_file_name(word).canonicalize().is_ok_and(|part| file.starts_with(part));
+    let is_kustomization = files::KUSTOMIZATIONS.contains(&files::name(reader));
+    deployers.iter().any(is_of_component)
+        || is_kustomization && words(&std::fs::read_to_string(reader).unwrap_or_default()).any(is_part)
+}
+
 fn words(yaml: &str) -> impl Iterator<Item = &str> {
     yaml.split([' ', '\n', '\r', '"', '\'', '[', ']', '{', '}', ',']).filter(|word| !["", "/"].contains(word))
 }
@@ -107,9 +122,9 @@ fn may_apply(file: &Path, text: &str, objects: &[&Value], target: &Path) -> bool
 
 /// Returns the deployers in a file that name a checked path, or a path above or within one. A template counts as one
 /// deployer, and so does each file at the top of its chart, which may have its values, and a kustomization that includes
-/// a checked path.
+/// a checked path or patches it into a deployer.
 fn declarations(context: &Context<'_>, path: &Path) -> Vec<Declaration> {
-    let is_yaml = files::has_extension(path, &["yaml", "yml"]) && path.is_file();
+    let is_yaml = files::has_extension(path, &["yaml", "yml", "json"]) && path.is_file();
     let Some(top) = context.sources.work_tree.as_ref().filter(|_| is_yaml) else { return Vec::new() };
     let content = std::fs::read_to_string(path).unwrap_or_default();
     let overlaps = |written: &str| {
@@ -117,12 +132,17 @@ fn declarations(context: &Context<'_>, path: &Path) -> Vec<Declaration> {
         let steps = written.split('/').take_while(|step| !step.contains(['*', '{']));
         let literal = paths::within(&Vec::from_iter(steps).join("/"));
         let named = top.join(&literal);
-        (literal.file_name().is_some() || [".", "./"].contains(&written))
+        (literal.file_name().is_some() || [".", "./"].contains(&written) || written.contains(['*', '{']))
             && context.names.checked().iter().any(|checked| checked.starts_with(&named) || named.starts_with(checked))
     };
     let names_checked_path = |object: &Value| {
-        let mut fields = nodes(object, |_, _| false).filter(|(key, _)| ["chart", "path"].contains(key));
-        deploying_tool(object).is_some() && fields.any(|(_, value)| value.as_str().is_some_and(overlaps))
+        let mut paths = nodes(object, |_, _| false).filter_map(|(key, value)| match (key, value.as_str()?) {
+            ("chart" | "path", written) => Some(written),
+            // The first step names the source that has the file.
+            ("valueFiles", written) => Some(written.strip_prefix('$')?.split_once('/')?.1),
+            _ => None,
+        });
+        deploying_tool(object).is_some() && paths.any(overlaps)
     };
     let mentions_tool = |text: &str| text.contains("fluxcd.io/") || text.contains("argoproj.io/");
     let may_name_checked_path = |template: &str| {
@@ -138,7 +158,10 @@ fn declarations(context: &Context<'_>, path: &Path) -> Vec<Declaration> {
     if files::KUSTOMIZATIONS.contains(&files::name(path)) {
         let is_checked =
             |word: &str| path.with_file_name(word).canonicalize().is_ok_and(|it| context.names.is_checked(&it));
-        let is_overlay = !context.names.is_checked(path) && words(&content).any(is_checked);
+        let sets_path = |pointer: &str| pointer.starts_with("/spec/") && pointer.ends_with("/path");
+        let is_patch =
+            words(&content).any(sets_path) && words(&content).any(overlaps) || may_name_checked_path(&content);
+        let is_overlay = !context.names.is_checked(path) && (is_patch || words(&content).any(is_checked));
         return Vec::from_iter(is_overlay.then(template));
     }
     if !mentions_tool(&content) {

@@ -277,6 +277,12 @@ impl<'a> Search<'a> {
         for (component, file) in unused {
             rest.skip(names, &file, "no kustomization uses this component");
             rest.covered.extend(component.plan.inputs.iter().cloned());
+            // A deployer outside the repository may add it.
+            let mut objects = component.plan.inputs.iter().flat_map(|input| super::plan::documents(input));
+            if objects.any(|object| is_data(&object)) {
+                let inputs = [names.of(&file).into()].into_iter().chain(component.plan.inputs.iter().cloned());
+                rest.opaque(Opaque::Build, inputs.collect());
+            }
         }
         for patch in patches {
             if !rest.covered.contains(patch) {

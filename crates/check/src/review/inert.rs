@@ -186,9 +186,13 @@ fn has_harmless_values(old: &Value, new: &Value) -> bool {
     // Unlike in an object, no top-level key is special. A nested version can be that of a chart.
     let is_harmless =
         |field: &String| harmless::allows_any_value(&format!("values.{field}")) && !field.ends_with(".version");
+    // A deployer can delete an object because of its own annotations.
+    let is_option = |field: &String| ["argoproj.io/", "fluxcd.io/", "helm.sh/"].iter().any(|key| field.contains(key));
     // These replace images, in a kustomization or in the overrides of an Application.
     let is_image = |field: &String| ["images[", "kustomize.images"].iter().any(|start| field.starts_with(start));
-    changed_fields(old, new).iter().all(|field| !field.is_empty() && (is_harmless(field) || is_image(field)))
+    changed_fields(old, new)
+        .iter()
+        .all(|field| !field.is_empty() && !is_option(field) && (is_harmless(field) || is_image(field)))
 }
 
 fn is_object(document: &Value) -> bool {

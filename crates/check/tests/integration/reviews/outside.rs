@@ -155,3 +155,27 @@ fn a_parent_or_an_overlay_outside_the_checked_paths_may_patch_their_deployers() 
         }
     }
 }
+
+#[test]
+fn a_deployer_outside_the_checked_paths_can_name_them_in_other_ways() {
+    let set = application_set("{list: {elements: [{name: apps}]}}").replace("path: apps", "path: '{{name}}'");
+    let json = object::json::to_string(&object::yaml::parse(APPLICATION.as_bytes()).unwrap());
+    let values = REMOTE.replace("chart: db,", "chart: db, helm: {valueFiles: [$own/apps/values.yaml]},");
+    let patch =
+        ("argo/kustomization.yaml", "patches: [{patch: '[{op: replace, path: /spec/source/path, value: apps}]'}]");
+    for deployer in [("argo/set.yaml", &*set), ("argo/shop.json", &json), ("argo/db.yaml", &values), patch] {
+        let report = compare_path("apps", &[deployer, ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", CLAIM)]);
+        assert_eq!(severities(&report, "declared outside them"), ["warning"], "{deployer:?}: {report}");
+    }
+}
+
+#[test]
+fn the_patches_and_the_components_of_an_outside_deployer_are_its_inputs() {
+    let flux = FLUX.replace("path: ./apps", "path: ./apps\n  components: [../disk]");
+    let overlay = "{resources: [../apps], patches: [{path: ../disk/a.yaml}]}";
+    for deployer in [("prod/apps.yaml", &*flux), ("prod/kustomization.yaml", overlay)] {
+        let files = [deployer, ("apps/a.yaml", CONFIG_MAP), ("disk/a.yaml", CLAIM)];
+        let report = compare_path("apps", &files, &[&files[..], &[("disk/a.yaml", CONFIG_MAP)]].concat());
+        assert_eq!(severities(&report, "a possible input of a deployer"), ["warning"], "{deployer:?}: {report}");
+    }
+}

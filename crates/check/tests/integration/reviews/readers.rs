@@ -152,10 +152,13 @@ fn an_unknown_component_can_be_any_directory() {
         let options = format!("path: ./base\n  components: ['../parts/${{V}}']\n  ignoreMissingComponents: {ignores}");
         let child = FLUX.replace("name: apps", "name: db").replace("path: ./apps", &options);
         let component = "{apiVersion: kustomize.config.k8s.io/v1alpha1, kind: Component, resources: [a.yaml]}";
-        let parts =
-            [("base/a.yaml", DEPLOYMENT), ("parts/disk/kustomization.yaml", component), ("parts/disk/a.yaml", CLAIM)];
+        let parts = [
+            ("base/a.yaml", DEPLOYMENT),
+            ("parts/disk/kustomization.yaml", component),
+            ("parts/disk/a.yaml", CONFIG_MAP),
+        ];
         let files = [&with_variables(&child)[..], &parts].concat();
-        let report = review(&files, &[("parts/disk/a.yaml", &CLAIM.replace("name: data", "name: store"))]);
+        let report = review(&files, &[("parts/disk/a.yaml", &CONFIG_MAP.replace("settings", "other"))]);
         assert_eq!(severities(&report, MAY_READ), ["warning"], "{report}");
         expect(&super::partial::check(&files), "\"severity\":\"error\"", false);
     }
@@ -306,4 +309,22 @@ fn a_placeholder_that_cannot_be_decoded_does_not_excuse_an_edit() {
     let edited = secret.replace("Opaque", "example.com/other");
     assert_eq!(severities(&review(&files, &[("dev/a.yaml", &edited)]), "illegal base64"), ["warning"]);
     assert_eq!(severities(&review(&files, &[("dev/b.yaml", CONFIG_MAP)]), "illegal base64"), ["note"]);
+}
+
+#[test]
+fn a_root_may_be_applied_with_the_sync_options_of_its_objects() {
+    let options = "annotations: {argocd.argoproj.io/sync-options: 'Force=true,Replace=true'}, name: data";
+    let report = review(&[("a.yaml", CLAIM)], &[("a.yaml", &CLAIM.replace("name: data", options))]);
+    assert_eq!(severities(&report, "if Argo CD applies it"), ["warning"], "{report}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_unused_component_with_data_may_be_added_from_outside() {
+    let component = "{apiVersion: kustomize.config.k8s.io/v1alpha1, kind: Component, resources: [a.yaml]}";
+    for (object, name, is_unknown) in [(CLAIM, "name: data", true), (CONFIG_MAP, "name: settings", false)] {
+        let files = [("disk/kustomization.yaml", component), ("disk/a.yaml", object)];
+        let report = review(&files, &[("disk/a.yaml", &object.replace(name, "name: other"))]);
+        assert_eq!(severities(&report, "not compared").contains(&"warning".into()), is_unknown, "{report}");
+    }
 }
