@@ -189,8 +189,12 @@ pub(in crate::repository) fn generate(
 /// Returns the message for a cause, without the text that it quotes from a credential, or from a Helm value that is no
 /// valid template. Any of those may be a password.
 fn describe(cause: &Unavailable, spec: &Value) -> String {
-    if !matches!(cause, Unavailable::Template(_) | Unavailable::Broken(_)) {
-        return cause.to_string();
+    let message = cause.to_string();
+    // The usual mistake is a parameter without its dot, and that name is no secret.
+    let mut parameters = nodes(spec.get("generators").unwrap_or(&Value::Null), |_, _| false).map(|(key, _)| key);
+    let lacks_dot = parameters.any(|name| message.ends_with(&format!("function \"{name}\" not defined")));
+    if lacks_dot || !matches!(cause, Unavailable::Template(_) | Unavailable::Broken(_)) {
+        return message;
     }
     let is_malformed = |text: &&str| parse(text).is_err();
     let helm =
@@ -200,7 +204,7 @@ fn describe(cause: &Unavailable, spec: &Value) -> String {
     values.extend(named.iter().map(|(_, value)| value.as_str()));
     let lines = nodes(spec, |_, _| false).filter_map(|(_, value)| value.as_str()).flat_map(str::lines);
     values.extend(lines.filter(|line| credentials::is_named_in(line)));
-    crate::secrets::mask_input(&cause.to_string(), &values.join("\n"), "")
+    crate::secrets::mask_input(&message, &values.join("\n"), "")
 }
 
 /// Returns whether a template within a value computes something from an unknown parameter, such as a cluster's name.
