@@ -124,8 +124,8 @@ fn may_apply(file: &Path, text: &str, objects: &[&Value], target: &Path) -> bool
 /// deployer, and so does each file at the top of its chart, which may have its values, and a kustomization that includes
 /// a checked path or patches it into a deployer.
 fn declarations(context: &Context<'_>, path: &Path) -> Vec<Declaration> {
-    let is_yaml = files::has_extension(path, &["yaml", "yml", "json"]) && path.is_file();
-    let Some(top) = context.sources.work_tree.as_ref().filter(|_| is_yaml) else { return Vec::new() };
+    let may_have_objects = files::has_extension(path, &["yaml", "yml", "json"]) && path.is_file();
+    let Some(top) = context.sources.work_tree.as_ref().filter(|_| may_have_objects) else { return Vec::new() };
     let content = std::fs::read_to_string(path).unwrap_or_default();
     let overlaps = |written: &str| {
         // A pattern or a template can stand for anything below its literal steps.

@@ -90,14 +90,14 @@ impl<'a> Proofs<'a> {
         } else if !is_in_chart && old.iter().chain(new).all(is_object) {
             self.lists_changes(old, new)
         } else {
-            self.has_harmless_fields(path)
+            have_harmless_values(old, new)
         }
     }
 
     /// Returns whether the edit of a file changes only fields such as images and compute resources.
     pub fn has_harmless_fields(&self, path: &Path) -> bool {
         let [Some(old), Some(new)] = &self.snapshots.map(|snapshot| documents(snapshot, path)) else { return false };
-        old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_harmless_values(old, new))
+        have_harmless_values(old, new)
     }
 
     /// Returns whether the review shows the change of each object of a plain manifest that can hold or deploy data.
@@ -179,6 +179,11 @@ fn documents(snapshot: &Snapshot, path: &Path) -> Option<Vec<Value>> {
     let Some(state) = snapshot.get(path) else { return Some(Vec::new()) };
     let parsed = yaml::parse_all(state.text.as_ref()?.as_bytes()).ok()?;
     Some(parsed.into_iter().map(|(document, _)| document).filter(|document| !document.is_null()).collect())
+}
+
+/// Like [`has_harmless_values`], for two versions of the documents of a file.
+fn have_harmless_values(old: &[Value], new: &[Value]) -> bool {
+    old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_harmless_values(old, new))
 }
 
 /// Returns whether two versions of some settings differ only in fields such as images and compute resources.

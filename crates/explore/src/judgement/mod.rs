@@ -112,7 +112,7 @@ impl Transition<'_> {
     fn lacks_leftover(&self, difference: &Symptom) -> bool {
         let Symptom::Count { object, actual, expected } = difference else { return false };
         // Whether the references were right to delete it is a question for the history oracle.
-        let is_gone = |id: &Id| self.after.objects.iter().all(|other| other.id != *id);
+        let is_gone = |id: &Id| !self.after.has(id);
         actual < expected
             && Losses::new(self.before, self.after, is_gone).may_be_leftover(object)
             && self.baseline.deletes(object, &self.steps)
