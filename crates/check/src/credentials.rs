@@ -81,7 +81,7 @@ fn is_reference(name: &str) -> bool {
 
 /// Returns whether the copies of an input are masked. That hides every text that overlaps it, so it must not be a mere
 /// reference or setting, as in `existingSecret`, `tokenUrl` and `passwordKey: password`.
-fn is_traced(name: &str, value: &str) -> bool {
+pub(crate) fn is_traced(name: &str, value: &str) -> bool {
     let may_be_random = value.len() >= 8 && value.contains(|character: char| character.is_ascii_digit());
     !is_reference(name) && (has_ending(&letters(name)) || may_be_random && is_credential(name))
 }

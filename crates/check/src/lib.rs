@@ -57,6 +57,7 @@ pub mod internal {
     pub use crate::parallel::STACK;
     pub use crate::repository::{
         Chart, SAVED_HEADER, Sources, is_variable_name, read as read_repository, read_current, read_previous,
+        read_revisions,
     };
     pub use crate::repository::{PullError, PullOptions, Pulled, RemoteChart, pull};
     pub use crate::review::{Action, Change, FieldChange, may_interfere};

@@ -277,7 +277,17 @@ pub(crate) fn secret_of(values: Value) -> Value {
 
 /// Returns the positions of the credentials that the form of a text reveals.
 fn inline_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
-    url_credentials(text).chain(query_values(text)).chain(connection_passwords(text)).chain(bearer_tokens(text))
+    let in_addresses = url_credentials(text).chain(query_values(text)).chain(connection_passwords(text));
+    in_addresses.chain(bearer_tokens(text)).chain(assigned_credentials(text))
+}
+
+/// Returns the positions of the values in assignments such as `DB_PASSWORD=value`.
+fn assigned_credentials(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices('=').filter_map(|(at, _)| {
+        let name = text[..at].rsplit(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).next()?;
+        let value = text[at + 1..].split([' ', '"', '\n', '&']).next()?;
+        crate::credentials::is_traced(name, value).then_some(at + 1..at + 1 + value.len())
+    })
 }
 
 /// Returns the positions of the passwords in connection strings without a scheme, such as `user:password@tcp(db)/shop`.

@@ -22,6 +22,8 @@ pub(crate) struct Selection {
     pub templates: Vec<PathBuf>,
     /// Jsonnet programs and libraries.
     pub jsonnet: Vec<PathBuf>,
+    /// Terraform files, shell scripts and the like, which can install charts.
+    pub scripts: Vec<PathBuf>,
     /// Directories that cannot be read, and links that are not followed.
     pub findings: Vec<Finding>,
 }
@@ -70,6 +72,19 @@ pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
 
 /// Expands directories in name order. Links to directories come last, so that a file is read under its own name.
 pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
+    select_with(paths, None, exclude)
+}
+
+/// A directory that is searched after the user's paths, and that may contain them.
+#[derive(Clone, Copy)]
+pub(crate) struct Surroundings<'a> {
+    pub top: &'a Path,
+    /// Returns the name of a path in it, or `None` to leave that out.
+    pub name: &'a dyn Fn(&Path) -> Option<PathBuf>,
+}
+
+/// Like [`select`], followed by the files of the surroundings.
+pub(crate) fn select_with(paths: &[PathBuf], surroundings: Option<Surroundings>, exclude: &[Pattern]) -> Selection {
     let mut walk = Walk { exclude, ..Walk::default() };
     for path in paths.iter().filter(|path| is_stream(path) || !is_excluded(path, exclude)) {
         if path.is_dir() {
@@ -78,6 +93,12 @@ pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
         } else {
             walk.file(path.clone(), name(path).contains("values"));
         }
+    }
+    if let Some(Surroundings { top, .. }) = surroundings {
+        walk.surroundings = surroundings;
+        walk.directory(top);
+        walk.surroundings = None;
+        walk.roots.push(top.to_owned());
     }
     while let Some(link) = walk.links.pop_front() {
         walk.follow(&link);
@@ -107,6 +128,8 @@ struct Walk<'a> {
     /// The links to directories that are still to be followed.
     links: VecDeque<PathBuf>,
     is_following: bool,
+    /// It is set while they are searched.
+    surroundings: Option<Surroundings<'a>>,
 }
 
 impl Walk<'_> {
@@ -143,6 +166,9 @@ impl Walk<'_> {
         };
         entries.sort_by(|(a, _), (b, _)| a.cmp(b));
         let is_chart = entries.iter().any(|(path, _)| name(path) == "Chart.yaml");
+        if let Some(Surroundings { name, .. }) = self.surroundings {
+            entries = entries.into_iter().filter_map(|(path, file_type)| Some((name(&path)?, file_type))).collect();
+        }
         for (path, file_type) in entries {
             let is_directory = file_type.is_dir() || file_type.is_symlink() && path.is_dir();
             let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
@@ -156,6 +182,8 @@ impl Walk<'_> {
                 name if is_data || KUSTOMIZATIONS.contains(&name) => self.file(path, true),
                 _ if extension == "jsonnet" || extension == "libsonnet" => self.found.jsonnet.push(path),
                 _ if extension == "gotmpl" => self.found.templates.push(path),
+                "Makefile" | "Justfile" | "justfile" => self.found.scripts.push(path),
+                _ if has_extension(&path, &["bash", "hcl", "mk", "sh", "tf", "tofu"]) => self.found.scripts.push(path),
                 _ => {}
             }
         }

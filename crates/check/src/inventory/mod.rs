@@ -63,6 +63,8 @@ pub struct Inventory {
     pub(crate) files: Snapshot,
     /// The top of the work tree, or of its temporary copy, in a comparison with a Git revision.
     pub(crate) work_tree: Option<PathBuf>,
+    /// The user's paths relative to that top, unless they cover the whole work tree.
+    pub(crate) focus: Vec<PathBuf>,
     /// The custom kinds whose objects have lost their namespace. They are listed only for a review.
     pub(crate) cluster_kinds: ClusterKinds,
     /// The builds of a review that are not on disk.

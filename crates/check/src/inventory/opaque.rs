@@ -129,8 +129,6 @@ pub(crate) struct FileState {
     pub is_read: bool,
     /// The content of such a file, if it is text.
     pub text: Option<String>,
-    /// If it is neither validated nor read, the digests of its deployers that name a checked path.
+    /// If it is excluded and not read, the digests of its deployers.
     pub deployers: Vec<String>,
-    /// Whether it is neither validated nor read, but may be an input of such a deployer.
-    pub configures_deployer: bool,
 }

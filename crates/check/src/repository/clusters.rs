@@ -62,13 +62,13 @@ fn cluster_directory(file: &Path) -> Option<&Path> {
 pub(super) fn assemble(
     context: &Context<'_>,
     files: &[Written],
-    roots: &[Root],
+    roots: Vec<Root>,
     deployments: Deployments,
     mut all: Build,
 ) -> Built {
     let hidden = deployments.hidden();
     let Deployments { nodes, declared, applied, mut installation, .. } = deployments;
-    let placements = Trees::new(context, roots, &nodes).placements(files, &hidden);
+    let placements = place(context, files, roots, &nodes, &hidden);
     let is_live = |node: &Node| placements.contains_key(&node.root) && !node.is_superseded;
     let live = || nodes.iter().filter(|node| is_live(node));
     let paths: Vec<_> = live().flat_map(|node| &node.build.source_paths).cloned().collect();
@@ -202,6 +202,25 @@ pub(super) fn assemble(
     Built { build: all, deployers: listed, failures, read }
 }
 
+/// Returns the site and the doubt of each root that the check covers, by its node.
+fn place(
+    context: &Context<'_>,
+    files: &[Written],
+    mut roots: Vec<Root>,
+    nodes: &[Node],
+    hidden: &[Hidden],
+) -> HashMap<usize, (Site, Option<Doubt>)> {
+    let trees = Trees::new(context, &roots, nodes);
+    let mut placements = trees.placements(files, hidden);
+    let named = trees.in_unused_paths(&placements);
+    if !named.is_empty() {
+        roots.iter_mut().for_each(|root| root.is_named |= named.contains(&root.node));
+        placements = Trees::new(context, &roots, nodes).placements(files, hidden);
+    }
+    placements.retain(|root, _| !context.is_unrelated(&nodes[*root].file));
+    placements
+}
+
 /// Returns the positions of the deployers whose builds fail, although another parent applies the same document to the
 /// same cluster in a form that builds. The two overwrite each other, so either form can be in effect.
 fn contested(nodes: &[Node], is_live: impl Fn(&Node) -> bool) -> HashSet<usize> {
@@ -281,6 +300,17 @@ impl<'a> Trees<'a> {
             }
         };
         self.roots.iter().map(|root| (root.node, place(root))).collect()
+    }
+
+    /// Returns the nodes of the roots in those of the user's paths in which nothing is deployed, if they are only a part of
+    /// a work tree. Naming such a path asks for its errors.
+    fn in_unused_paths(&self, placements: &HashMap<usize, (Site, Option<Doubt>)>) -> HashSet<usize> {
+        let is_deployed = |node: &&Node| placements.get(&node.root).is_some_and(|it| it.1 != Some(Doubt::Unreached));
+        let read = || self.nodes.iter().filter(is_deployed).flat_map(|node| node.build.read().chain([&node.file]));
+        let named = self.context.names.named().iter().filter(|_| self.context.surroundings().is_some());
+        let unused = Vec::from_iter(named.filter(|path| !read().any(|file| file.starts_with(path))));
+        let inside = self.roots.iter().filter(|root| unused.iter().any(|path| root.file.starts_with(path)));
+        inside.filter(|root| !self.is_left_out(root)).map(|root| root.node).collect()
     }
 
     /// Returns the roots that start clusters. Where deployers are mostly nested, one that nothing applies is a leftover or

@@ -197,7 +197,8 @@ impl<'a> Deployments<'a> {
         let Some(flux) = &overlay.flux else {
             return build.manifests.iter_mut().for_each(|manifest| super::prepare(self.context, manifest));
         };
-        let is_idle = node.deployer.doubt == Some(Doubt::Suspended);
+        // Otherwise its doubt makes these errors warnings, like any others.
+        let is_idle = node.deployer.doubt == Some(Doubt::Suspended) && !self.context.follows_all();
         let severity = if node.has_outside_parent || is_idle { Severity::Note } else { Severity::Error };
         Arc::make_mut(&mut node.deployer).requires_namespace =
             severity == Severity::Error && !self.installation.uses_kubectl;

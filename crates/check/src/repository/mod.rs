@@ -11,16 +11,17 @@ mod definitions;
 mod deployments;
 mod duplicates;
 mod envsubst;
+mod excluded;
 mod expansion;
 pub(crate) mod fields;
 mod flux;
+mod focus;
 mod helm;
 mod inflation;
 mod interim;
 mod kustomize;
 mod marks;
 mod other_tools;
-mod outside;
 mod paths;
 mod plan;
 mod process;
@@ -41,6 +42,7 @@ pub(crate) mod wildcard;
 mod work_tree;
 
 pub use definitions::SAVED_HEADER;
+pub use focus::read_revisions;
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
@@ -108,8 +110,10 @@ pub struct Sources {
     pub reviews: bool,
     /// The value of `--semantics`.
     pub semantics: runtime::internal::Semantics,
-    /// The canonical top of the work tree, if a review compares all of its files and not only those in `paths`.
+    /// The canonical top of the work tree, if all of its files are read and not only those in `paths`.
     pub work_tree: Option<PathBuf>,
+    /// If this is set, only these roots outside `paths` are kept. They are relative to the top of the work tree.
+    pub related: Option<BTreeSet<PathBuf>>,
 }
 
 impl Sources {
@@ -171,6 +175,11 @@ impl Context<'_> {
         self.sources.reviews || self.sources.semantics >= runtime::internal::Semantics::V0_5
     }
 
+    /// Returns the top of the work tree, if the user has named only a part of it.
+    fn surroundings(&self) -> Option<&Path> {
+        self.sources.work_tree.as_deref().filter(|top| !self.names.is_named(top))
+    }
+
     /// Returns whether a canonical path is left out, by the user or by Git.
     fn excludes(&self, path: &Path) -> bool {
         self.matches(path, &self.sources.exclude) || self.is_ignored(path)
@@ -202,7 +211,7 @@ impl Context<'_> {
         self.sources.reviews
             && self.work_trees.ignores(path)
             && !is_dependency()
-            && !self.names.checked().iter().any(is_named)
+            && !self.names.named().iter().any(is_named)
     }
 
     /// Returns the result of any kustomization if no program can build it.
@@ -238,7 +247,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
     let mut context = Context {
         sources,
         previous: previous.map_or(&[], |previous| &previous.deployers),
-        names: paths::Names::new(&sources.paths),
+        names: focus::names(sources),
         variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
         cache: cache::Cache::new(builds.clone(), sources.reviews.then(|| outputs.clone()), sources.timeout),
         work_trees: work_tree::WorkTrees::new(sources.timeout),
@@ -259,7 +268,9 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         removed = interim::build_removed(&context, &Vec::from_iter(files), &deployers);
     }
     let mut input = Input { findings: selection.findings, ..Input::default() };
-    for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
+    input.findings.retain(|finding| !context.is_unrelated(finding.file.as_ref()));
+    let is_left = |file: &File| !build.covers(file) && !context.is_unrelated(&file.path);
+    for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| is_left(file)) {
         if let Ok(manifests) = &mut parsed {
             prepare_file(&context, manifests);
             locate_root(&context, file, manifests);
@@ -331,7 +342,9 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         scopes::drop_namespaces(&context.cluster_kinds, &mut input.manifests);
         scopes::drop_namespaces(&context.cluster_kinds, &mut skipped);
     }
+    let named = context.names.named().iter().filter(|_| context.surroundings().is_some());
     Inventory {
+        focus: named.map(|path| snapshot::key(&context, path)).collect(),
         input,
         coverage,
         deployers,
@@ -403,11 +416,18 @@ impl Chart {
 /// Returns the contents of the checked paths, and apart from them the files of schemas.
 fn select(context: &Context<'_>) -> (Selection, Vec<File>) {
     let sources = context.sources;
-    let mut selection = files::select(&sources.paths, &sources.exclude);
     let canonical =
         |paths: &[PathBuf]| -> Vec<_> { paths.iter().filter_map(|path| path.canonicalize().ok()).collect() };
+    let given = canonical(&sources.paths);
+    let name = |path: &Path| {
+        let path = context.names.locate(path);
+        let is_selected = given.iter().any(|given| path.starts_with(given));
+        (!is_selected && !context.is_ignored(&path)).then(|| context.names.of(&path).into())
+    };
+    let surroundings = context.surroundings().map(|top| files::Surroundings { top, name: &name });
+    let mut selection = files::select_with(&sources.paths, surroundings, &sources.exclude);
     let mut reserved = sources.set_aside();
-    reserved.retain(|directory| !canonical(&sources.paths).iter().any(|named| named.starts_with(directory)));
+    reserved.retain(|directory| !given.iter().any(|named| named.starts_with(directory)));
     if sources.reviews {
         let mut optional = selection.files.iter().filter(|file| file.is_optional);
         if let Some(first) = optional.find(|file| context.is_ignored(&file.canonical())) {
@@ -426,8 +446,8 @@ fn select(context: &Context<'_>) -> (Selection, Vec<File>) {
         let is_schema = |path: PathBuf| locations.iter().any(|it| path.starts_with(it)) && !context.is_ignored(&path);
         let removed = selection.files.extract_if(.., |file| file.is_optional && is_reserved(&file.path));
         schemas.extend(removed.filter(|file| is_schema(file.canonical())));
-        let Selection { kustomizations, charts, templates, jsonnet, .. } = &mut selection;
-        for files in [kustomizations, charts, templates, jsonnet] {
+        let Selection { kustomizations, charts, templates, jsonnet, scripts, .. } = &mut selection;
+        for files in [kustomizations, charts, templates, jsonnet, scripts] {
             files.retain(|file| !is_reserved(file));
         }
     }
@@ -440,12 +460,16 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     let (mut build, files) =
         (Build::default(), || selection.files.iter().zip(parsed).filter(|(file, _)| !file.is_fragment));
     let skipped = files().filter(|(file, parsed)| file.is_optional && parsed.is_err()).map(|(file, _)| &file.path);
+    if context.sources.reviews && !selection.charts.is_empty() {
+        other_tools::report_installers(context, skipped.clone().chain(&selection.scripts), &mut build);
+    }
     let helmfiles = skipped.chain(&selection.templates).filter(|path| other_tools::is_helmfile(path));
     other_tools::report_jsonnet(&selection.jsonnet, &mut build);
     other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);
     let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
     let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some() || flux::syncs(context, it);
     if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
+        build.drop_unrelated(context);
         return Built { build, ..Built::default() };
     }
     if !context.sources.build {
@@ -459,6 +483,7 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
         {
             helm::Owner::new(manifest, "").skip(Gap::NotBuilt, "", "--no-build is set", &mut build);
         }
+        build.drop_unrelated(context);
         return Built { build, ..Built::default() };
     }
     let name = |path: &PathBuf| path.display().to_string();

@@ -9,7 +9,11 @@ pub(crate) struct Names {
     /// The canonical and the given form of each directory that the user named.
     roots: Vec<(PathBuf, PathBuf)>,
     /// The canonical form of each file and directory that the user named.
+    named: Vec<PathBuf>,
+    /// The paths in which roots are searched: the named ones, or the work tree that has them.
     checked: Vec<PathBuf>,
+    /// Whether the paths outside the named directories are relative to the working directory.
+    is_relative: bool,
     working_directory: PathBuf,
 }
 
@@ -21,15 +25,29 @@ impl Names {
         };
         let mut roots: Vec<_> = paths.iter().filter_map(root).collect();
         roots.dedup();
-        let checked = paths.iter().flat_map(|path| path.canonicalize()).collect();
-        Names { roots, checked, working_directory: std::env::current_dir().unwrap_or_default() }
+        let named: Vec<_> = paths.iter().flat_map(|path| path.canonicalize()).collect();
+        let is_relative = roots.iter().any(|(_, given)| given.is_relative());
+        let working_directory = std::env::current_dir().unwrap_or_default();
+        Names { roots, checked: named.clone(), named, is_relative, working_directory }
+    }
+
+    /// Adds the rest of a work tree to the checked paths. `selected` are the files to which the named paths lead, also
+    /// through links.
+    pub fn widened(mut self, top: &Path, selected: impl Iterator<Item = PathBuf>) -> Names {
+        let linked = Vec::from_iter(selected.filter(|path| !self.is_named(path)));
+        self.named.extend(linked);
+        self.checked.retain(|path| !path.starts_with(top));
+        self.checked.push(top.to_owned());
+        // The previous revision can lack the named paths, and must still have the same names.
+        self.is_relative = self.working_directory.starts_with(top);
+        self
     }
 
     pub fn of(&self, path: &Path) -> String {
         let named = self.roots.iter().find_map(|(root, given)| Some(given.join(path.strip_prefix(root).ok()?)));
-        let name = named.unwrap_or_else(|| match self.roots.iter().all(|(_, given)| given.is_absolute()) {
-            true => path.to_owned(),
-            false => relative(&self.working_directory, path),
+        let name = named.unwrap_or_else(|| match self.is_relative {
+            true => relative(&self.working_directory, path),
+            false => path.to_owned(),
         });
         match name.components().as_path().display().to_string() {
             name if name.is_empty() => ".".to_owned(),
@@ -37,7 +55,17 @@ impl Names {
         }
     }
 
+    /// Returns the absolute form of a name, without following links.
+    pub fn locate(&self, name: &Path) -> PathBuf {
+        clean(&self.working_directory.join(name))
+    }
+
     /// Returns the canonical form of the user's paths.
+    pub fn named(&self) -> &[PathBuf] {
+        &self.named
+    }
+
+    /// Returns the canonical paths in which roots are searched.
     pub fn checked(&self) -> &[PathBuf] {
         &self.checked
     }
@@ -56,6 +84,11 @@ impl Names {
     }
 
     /// Returns whether the user's paths include a canonical path.
+    pub fn is_named(&self, path: &Path) -> bool {
+        self.named.iter().any(|named| path.starts_with(named))
+    }
+
+    /// Returns whether roots are searched in a canonical path.
     pub fn is_checked(&self, path: &Path) -> bool {
         self.checked.iter().any(|named| path.starts_with(named))
     }

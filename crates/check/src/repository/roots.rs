@@ -89,7 +89,8 @@ pub(super) fn follow<'a>(
     search.rest.covered.extend(clusters::covered(&roots, &search.deployments.nodes));
     search.skip_unused(&components, &patches, &charts);
     roots.extend(search.read_remaining(&loose, &roots));
-    clusters::assemble(context, files, &roots, search.deployments, search.rest)
+    search.rest.drop_unrelated(context);
+    clusters::assemble(context, files, roots, search.deployments, search.rest)
 }
 
 struct Search<'a> {

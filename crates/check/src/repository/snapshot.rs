@@ -1,7 +1,6 @@
 //! Lists every file of a revision, so that a review can account for those that differ.
 
-use super::outside::Outside;
-use super::{Context, cache, helm, paths};
+use super::{Context, cache, excluded, helm, paths};
 use crate::inventory::{FileState, Snapshot};
 use crate::parallel;
 use std::collections::{BTreeSet, HashSet};
@@ -9,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// Returns the files of the repository, and those of `read` that are elsewhere. `read` has the canonical paths of the
 /// files and the charts that the deployed builds have read. An excluded file is listed only if it is read, or if it has
-/// or configures a deployer of the checked paths.
+/// a deployer.
 pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
     let reserved = context.sources.set_aside();
     let mut found: BTreeSet<PathBuf> = read.iter().filter(|path| path.is_file()).cloned().collect();
@@ -25,23 +24,23 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
     }
     let is_read = |path: &Path| path.ancestors().any(|ancestor| read.contains(ancestor));
     let is_excluded = |path: &Path| context.matches(path, &context.sources.exclude) && !read.contains(path);
-    let unseen = found.iter().filter(|path| !is_read(path) && (!context.names.is_checked(path) || is_excluded(path)));
-    let outside = Outside::find(context, &Vec::from_iter(unseen.map(PathBuf::as_path)));
-    let listed = found.iter().filter(|path| !is_excluded(path) || outside.concerns(path));
-    let states = parallel::map(&Vec::from_iter(listed), |path| {
+    let states = parallel::map(&Vec::from_iter(&found), |path| {
+        let deployers = if is_excluded(path) && !is_read(path) { excluded::deployers(path) } else { Vec::new() };
+        if is_excluded(path) && deployers.is_empty() {
+            return None;
+        }
         let state = FileState {
             name: context.names.of(path),
             digest: digest(path).filter(|_| !context.is_ignored(path)),
             is_link: path.is_symlink(),
-            is_checked: context.names.is_checked(path),
+            is_checked: context.names.is_named(path),
             is_read: is_read(path),
             text: (is_read(path) && path.is_file()).then(|| std::fs::read_to_string(path).ok()).flatten(),
-            deployers: outside.digests(path),
-            configures_deployer: outside.is_input(path),
+            deployers,
         };
-        (key(context, path), state)
+        Some((key(context, path), state))
     });
-    states.into_iter().collect()
+    states.into_iter().flatten().collect()
 }
 
 /// Returns the keys of the paths that an unknown part names, and of all that the charts among them can read.

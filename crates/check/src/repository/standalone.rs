@@ -59,10 +59,15 @@ pub(super) fn is_incomplete(chart: &Path) -> bool {
         && templates.iter().any(|text| text.contains(".Values"))
 }
 
-/// Returns whether the templates of a chart declare a claim, although none of its rendered objects does.
-pub(super) fn hides_claims<'a>(chart: &Path, mut objects: impl Iterator<Item = &'a object::Value>) -> bool {
+/// Returns whether the templates of a chart can render a claim.
+pub(super) fn declares_claims(chart: &Path) -> bool {
     let declares = |text: String| text.contains("kind: PersistentVolumeClaim") || text.contains("volumeClaimTemplates");
     templates(chart).any(declares)
+}
+
+/// Returns whether the templates of a chart declare a claim, although none of its rendered objects does.
+pub(super) fn hides_claims<'a>(chart: &Path, mut objects: impl Iterator<Item = &'a object::Value>) -> bool {
+    declares_claims(chart)
         && !objects
             .any(|it| type_of(it).2 == "PersistentVolumeClaim" || it.at(&["spec", "volumeClaimTemplates"]).is_some())
 }

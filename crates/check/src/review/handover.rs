@@ -6,7 +6,7 @@
 use super::Review;
 use crate::input::files;
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Deployer, Entry, FileState, Tool};
+use crate::inventory::{Deployer, Entry, Tool};
 use std::path::{Path, PathBuf};
 
 impl<'a> Review<'a> {
@@ -19,10 +19,6 @@ impl<'a> Review<'a> {
         // Input without a place in the repository, such as a pipe, stands for all that its deployer applies.
         let has_place = new.tool != Tool::User || new.root_file.is_some();
         let Some(root) = old.root_file.as_deref().filter(|_| has_place) else { return true };
-        // A deployer that was not read can select its files by their paths, or name an Application after each directory.
-        if self.outside_deployer().is_some() && !self.has_path(root) {
-            return false;
-        }
         let is_beside = |file: &PathBuf| file.parent() == root.parent();
         let is_in_place = new.has_read(root)
             || new.root_file.as_ref().is_some_and(is_beside)
@@ -37,11 +33,6 @@ impl<'a> Review<'a> {
             |directory: &&Path| !new.root_file.iter().chain(&new.files).any(|file| file.starts_with(directory));
         root.ancestors().skip(1).take_while(is_left).last().is_some_and(|outermost| !self.has_path(outermost))
             && self.is_renamed(before, root, new)
-    }
-
-    /// Returns a file outside the checked paths with a deployer that names one of them.
-    pub(super) fn outside_deployer(&self) -> Option<&'a FileState> {
-        self.files.values().find(|file| !file.is_checked && !file.deployers.is_empty())
     }
 
     /// Returns whether `new` is the removed root of an object under another path, rather than another environment. Its

@@ -59,8 +59,11 @@ const COUNT_KEYS: [&str; 7] = ["count", "instances", "members", "nodes", "replic
 /// The last words of the keys that set a capacity. The value 0 can mean that there is no limit.
 const CAPACITY_KEYS: [&str; 5] = ["capacity", "connections", "partitions", "size", "storage"];
 
-/// The domains of the labels and annotations that no operator defines. The review models those of deployers.
-const COMMON_DOMAINS: [&str; 5] = ["argoproj.io", "fluxcd.io", "helm.sh", "kubernetes.io", "prometheus.io"];
+/// The domains of the labels and annotations that neither an operator nor a deployer obeys.
+const COMMON_DOMAINS: [&str; 2] = ["kubernetes.io", "prometheus.io"];
+
+/// The domains of the options of deployers, which can delete an object. The review models them on a known object.
+const DEPLOYER_DOMAINS: [&str; 3] = ["argoproj.io", "fluxcd.io", "helm.sh"];
 
 /// Returns the first field whose edit is not known to be harmless.
 pub(super) fn unproven_field(old: &Value, new: &Value) -> Option<String> {
@@ -77,7 +80,8 @@ pub(super) fn allows_any_value(field: &str) -> bool {
         ["apiVersion"] | ["status", ..] | ["metadata", "name" | "namespace"] => true,
         _ if steps.iter().any(|step| STORAGE_KEYS.contains(step)) => false,
         [.., "labels" | "annotations"] | [.., "image", "tag"] => true,
-        [.., "labels" | "annotations", key] => !may_address_operator(key),
+        ["metadata", "labels" | "annotations", key] if has_domain(key, &DEPLOYER_DOMAINS) => true,
+        [.., "labels" | "annotations", key] => !key.contains('/') || has_domain(key, &COMMON_DOMAINS),
         [.., key] if RUNTIME_KEYS.contains(&key) => true,
         _ => steps.iter().any(|step| POD_SECTIONS.contains(step)),
     }
@@ -101,6 +105,6 @@ fn is_harmless(Difference { field, old, new, .. }: &Difference, retains_claims: 
     }
 }
 
-fn may_address_operator(key: &str) -> bool {
-    key.split_once('/').is_some_and(|(prefix, _)| !COMMON_DOMAINS.iter().any(|domain| prefix.ends_with(domain)))
+fn has_domain(key: &str, domains: &[&str]) -> bool {
+    key.split_once('/').is_some_and(|(prefix, _)| domains.iter().any(|domain| prefix.ends_with(domain)))
 }

@@ -7,11 +7,11 @@ use super::{Review, harmless};
 use crate::input::files::{self, KUSTOMIZATIONS};
 use crate::input::origin::Origin;
 use crate::input::type_of;
-use crate::inventory::{Deployer, Entry, Snapshot};
+use crate::inventory::{Deployer, Entry, Interim, Snapshot};
 use crate::repository::fields::list;
 use object::{Value, yaml};
 use std::collections::{BTreeSet, HashSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The fields of a kustomization that list the sources of its objects.
 const SOURCES: [&str; 3] = ["bases", "components", "resources"];
@@ -34,9 +34,7 @@ pub(super) struct Proofs<'a> {
 /// What the review shows for an object.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Status {
-    Unchanged,
-    Added,
-    Updated,
+    Applied,
     Deleted,
     /// It is no longer applied. Another deployer can prune it.
     Dropped,
@@ -48,17 +46,12 @@ impl<'a> Proofs<'a> {
         let (mut previous, mut current, mut updates) = (Vec::new(), Vec::new(), Vec::new());
         for (position, entry) in review.new.entries.iter().enumerate() {
             let before = review.previous(position);
-            let status = match before.map(|before| before.manifest.value == entry.manifest.value) {
-                Some(true) => Status::Unchanged,
-                Some(false) => Status::Updated,
-                None => Status::Added,
-            };
-            let before = before.map(|before| (before, status)).filter(has_data);
-            if let Some((before, Status::Updated)) = before {
+            let before = before.map(|before| (before, Status::Applied)).filter(has_data);
+            if let Some((before, _)) = before.filter(|(before, _)| before.manifest.value != entry.manifest.value) {
                 updates.push((before, changed_fields(&before.manifest.value, &entry.manifest.value)));
             }
             previous.extend(before);
-            current.extend(Some((entry, status)).filter(has_data));
+            current.extend(Some((entry, Status::Applied)).filter(has_data));
         }
         let removed = review.pairing.removed(review.old).map(|(_, entry)| {
             match successors.fate(entry.deployer, &entry.manifest.value, false) {
@@ -92,12 +85,6 @@ impl<'a> Proofs<'a> {
         } else {
             have_harmless_values(old, new)
         }
-    }
-
-    /// Returns whether the edit of a file changes only fields such as images and compute resources.
-    pub fn has_harmless_fields(&self, path: &Path) -> bool {
-        let [Some(old), Some(new)] = &self.snapshots.map(|snapshot| documents(snapshot, path)) else { return false };
-        have_harmless_values(old, new)
     }
 
     /// Returns whether the review shows the change of each object of a plain manifest that can hold or deploy data.
@@ -148,6 +135,7 @@ impl<'a> Proofs<'a> {
     fn has_inert_builds(&self, path: &Path, allows_data: bool) -> bool {
         let builds = (0..2).flat_map(|revision| self.deployers[revision].iter().map(move |it| (revision, *it)));
         let builds = Vec::from_iter(builds.filter(|(_, deployer)| deployer.has_read(path)));
+        let existed = self.snapshots[0].contains_key(path);
         let is_inert = |&(revision, deployer): &(usize, &Deployer)| {
             let own = self.at_stake[revision].iter().filter(|(entry, _)| std::ptr::eq(entry.deployer, deployer));
             let own = Vec::from_iter(own);
@@ -158,8 +146,16 @@ impl<'a> Proofs<'a> {
                 self.is_in_chart(revision, file)
                     || written.iter().any(|object| is_object(object) && is_at_stake(object) && !is_shown(object))
             };
+            // Another edit can make up for this one, as when a patch moves from a base to this overlay.
+            let is_edited = |file: &PathBuf| {
+                let [old, new] = self.snapshots.map(|snapshot| snapshot.get(file).map(|state| &state.digest));
+                file != path && KUSTOMIZATIONS.contains(&files::name(file)) && old != new
+            };
+            let is_compensated = deployer.files.iter().any(is_edited) || !matches!(deployer.interim, Interim::Absent);
             !self.packed.contains(&std::ptr::from_ref(deployer).addr())
-                && own.iter().all(|(_, status)| allows_data && *status != Status::Dropped)
+                && own
+                    .iter()
+                    .all(|(_, status)| allows_data && !(is_compensated && existed) && *status != Status::Dropped)
                 && !deployer.files.iter().flat_map(|path| files_below(snapshot, path)).any(hides_data)
         };
         !builds.is_empty() && builds.iter().all(is_inert)
@@ -191,13 +187,9 @@ fn has_harmless_values(old: &Value, new: &Value) -> bool {
     // Unlike in an object, no top-level key is special. A nested version can be that of a chart.
     let is_harmless =
         |field: &String| harmless::allows_any_value(&format!("values.{field}")) && !field.ends_with(".version");
-    // A deployer can delete an object because of its own annotations.
-    let is_option = |field: &String| ["argoproj.io/", "fluxcd.io/", "helm.sh/"].iter().any(|key| field.contains(key));
     // These replace images, in a kustomization or in the overrides of an Application.
     let is_image = |field: &String| ["images[", "kustomize.images"].iter().any(|start| field.starts_with(start));
-    changed_fields(old, new)
-        .iter()
-        .all(|field| !field.is_empty() && !is_option(field) && (is_harmless(field) || is_image(field)))
+    changed_fields(old, new).iter().all(|field| !field.is_empty() && (is_harmless(field) || is_image(field)))
 }
 
 fn is_object(document: &Value) -> bool {

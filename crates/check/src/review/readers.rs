@@ -28,17 +28,8 @@ struct Reader<'a> {
 
 /// Returns the changed files whose effects are unknown.
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
-    static NO_INPUTS: BTreeSet<PathBuf> = BTreeSet::new();
     let Some(snapshots) = edits.snapshots else { return Vec::new() };
     let unknown = unknown_readers(review, successors);
-    let outside = review.outside_deployer().zip(review.old.entries.first()).map(|(file, old)| Reader {
-        name: format!("the deployer in {}, which is outside the checked paths,", file.name),
-        site: review.pairing.site(old.deployer),
-        inputs: &NO_INPUTS,
-        scope: Scope::Manifests,
-        may_delete: true,
-        is_incomplete: true,
-    });
     let proofs = LazyCell::new(|| Proofs::new(review, successors, snapshots));
     // A proof is about data. It does not validate the objects that another tool makes from a file.
     let accepts_proofs =
@@ -54,28 +45,14 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
             continue;
         }
         let is_named = !named_by.is_empty();
-        let outside = outside.as_ref().filter(|_| state.is_checked);
         let is_read = states.iter().any(|state| state.is_read);
-        let is_in_chart = || path.ancestors().any(|directory| review.has_path(&directory.join("Chart.yaml")));
-        // Its patches can reach every deployer below it, so the known builds do not show what an edit deletes.
-        let subject = outside.and_then(|Reader { name, site, .. }| match is_in_chart() {
-            true => Some((site, format!("a chart that {name} may render with other values"))),
-            false => ((is_read || is_named) && !proofs.has_harmless_fields(path))
-                .then(|| (site, format!("a file that {name} may apply with other settings"))),
-        });
-        if let Some((site, subject)) = subject {
-            found.push(about_file(state, site, affecting(&subject, true)));
-            continue;
-        }
         if named_by.iter().any(|reader| reader.may_delete) {
             continue;
         }
         // A link can lead to a directory.
         let is_manifest = is_read || states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
         let risk = |reader: &&Reader| (reader.scope.covers(is_manifest), reader.may_delete);
-        // A deployer outside the checked paths is reported for the files that it names.
-        let others = others.into_iter().filter(|reader| reader.is_incomplete || reader.scope.covers(is_manifest));
-        let readers = others.chain(outside.filter(|_| !is_read));
+        let readers = others.into_iter().filter(|reader| reader.is_incomplete || reader.scope.covers(is_manifest));
         let Some(reader @ Reader { name, site, .. }) = readers.rev().max_by_key(risk) else { continue };
         let (severity, reason) = match risk(&reader) {
             (true, _) if is_read && accepts_proofs && proofs.is_inert(path) => continue,
@@ -126,10 +103,7 @@ fn subject_of(review: &Review, path: &Path, states: &[&FileState]) -> Option<&'s
     // The deployer of a root and the publisher of an artifact are unknown, and both can obey these rules.
     match files::name(path) {
         ".sourceignore" => Some("the files of each source that has it"),
-        _ if is_redeclared => Some("a deployer of the checked paths that is declared outside them"),
-        _ if states.iter().any(|state| state.configures_deployer) => {
-            Some("a possible input of a deployer of the checked paths that is declared outside them")
-        }
+        _ if is_redeclared => Some("a deployer in an excluded file"),
         _ => None,
     }
 }

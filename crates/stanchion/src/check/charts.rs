@@ -33,7 +33,7 @@ struct PullArgs {
     #[arg(long, value_name = "FROM=TO", value_parser = mirror)]
     mirror: Vec<(String, String)>,
 
-    /// Also download the charts of the revision that stanchion check --base compares with
+    /// Download the charts that stanchion check --base needs: those of the whole work tree and of this revision
     #[arg(long, value_name = "REVISION")]
     base: Option<String>,
 
@@ -60,7 +60,7 @@ pub fn run(Args { command: Command::Pull(args) }: Args) -> Result<ExitCode, Fail
     settings.versions.sort();
     settings.options.namespace = file.namespace.clone().unwrap_or(settings.options.namespace);
     super::gates::select(&settings.versions, &[], false)?;
-    let sources = args.sources.merge(file, &settings);
+    let mut sources = args.sources.merge(file, &settings);
     if sources.paths.is_empty() {
         return Err("name the repository, as in `stanchion charts pull .`".into());
     }
@@ -87,10 +87,11 @@ pub fn run(Args { command: Command::Pull(args) }: Args) -> Result<ExitCode, Fail
             }
         }
     };
+    let revision = args.base.as_ref().map(|base| Revision::check_out(&sources, base)).transpose()?;
+    sources.work_tree = revision.as_ref().map(|revision| revision.top.clone());
     let errors = internal::pull(&sources, &options, report)?;
-    if let Some(base) = &args.base {
-        Revision::check_out(&sources, base)?
-            .read(&sources, |previous| internal::pull(previous, &options, report))??;
+    if let Some(revision) = revision {
+        revision.read(&sources, |previous| internal::pull(previous, &options, report))??;
     }
     print_error(&super::text(&errors, false));
     let (charts, failures) = (charts.into_inner(), failures.into_inner());

@@ -233,26 +233,26 @@ fn read_revisions(
     configuration: Option<&Path>,
     settings: &mut Settings,
 ) -> Result<(Option<Inventory>, Inventory), revision::Error> {
-    let sources = Sources { require_coverage: current.require_coverage && settings.reviews, ..current.clone() };
     let Some(base) = base else {
+        let sources = Sources { require_coverage: current.require_coverage && settings.reviews, ..current.clone() };
         let prefixes = paths.iter().chain(&sources.paths).map(|path| path.join("").display().to_string());
         settings.path_prefixes = prefixes.collect();
         let previous = (!paths.is_empty()).then(|| internal::read_previous(&sources, paths));
         let inventory = internal::read_current(current, previous.as_ref());
         return Ok((previous, inventory));
     };
-    let revision = Revision::check_out(&sources, base)?;
+    let revision = Revision::check_out(current, base)?;
     current.work_tree = Some(revision.top.clone());
     settings.path_prefixes = revision.prefixes();
     settings.path_prefixes.push("./".to_owned());
-    let mut previous = revision.read(&sources, internal::read_repository)?;
+    let [mut previous, mut inventory] =
+        internal::read_revisions(current, |sources| revision.read(sources, internal::read_repository))?;
     // A change must be able to repair a file that cannot be read, and to add the first objects.
     previous.input.findings.retain(|finding| !finding.is_missing_input());
     note!("comparing with {}", revision.commit);
     if !revision.is_merge_base {
         note!("this clone has no merge base, so later changes to {base} appear as reverted");
     }
-    let mut inventory = internal::read_current(current, Some(&previous));
     let uncompared = revision.uncompared(current, &previous, &inventory, configuration)?;
     let findings = uncompared.iter().map(|(path, reason)| not_compared(path, reason, &mut settings.accepted));
     inventory.input.findings.extend(findings);

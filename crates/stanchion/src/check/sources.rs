@@ -131,6 +131,7 @@ impl SourceArgs {
             reviews: settings.reviews,
             semantics: settings.semantics,
             work_tree: None,
+            related: None,
             timeout: Duration::from_secs(seconds.into()),
         }
     }

@@ -213,25 +213,6 @@ fn an_edit_of_a_file_whose_objects_were_set_aside_is_not_compared() {
 }
 
 #[test]
-fn an_edit_to_a_deployer_of_the_checked_paths_is_not_compared() {
-    let other = APPLICATION.replace("name: shop", "name: web").replace("path: apps", "path: web");
-    let files = [("argo/shop.yaml", APPLICATION), ("argo/web.yaml", &other), ("apps/a.yaml", CLAIM)];
-    for (edit, expected) in [
-        (("argo/shop.yaml", &*APPLICATION.replace("name: shop", "name: store")), &["warning"][..]),
-        (("argo/shop.yaml", &format!("{APPLICATION}---\n{CONFIG_MAP}")), &[]),
-        (("argo/web.yaml", &other.replace("name: web", "name: wiki")), &[]),
-    ] {
-        let roots = [repository(&files), repository(&[&files[..], &[edit]].concat())];
-        let narrow = |root: &TempDir| Sources {
-            work_tree: Some(root.path().canonicalize().unwrap()),
-            ..sources(&root.path().join("apps"))
-        };
-        let report = compare_sources(roots.each_ref().map(narrow));
-        assert_eq!(severities(&report, "declared outside them"), expected, "{report}");
-    }
-}
-
-#[test]
 #[ignore = "needs helm"]
 fn a_chart_has_unknown_values_while_a_chart_of_applications_cannot_be_rendered() {
     let needy = format!("{CONFIG_MAP}data: {{ip: '{{{{ .Values.network.ip }}}}'}}");

@@ -10,6 +10,7 @@ mod deletions;
 mod dependencies;
 mod derivations;
 mod encryption;
+mod focus;
 mod generators;
 mod handovers;
 mod hazards;
@@ -22,7 +23,6 @@ mod merges;
 mod obstacles;
 mod operations;
 mod operator;
-mod outside;
 mod ownership;
 mod partial;
 mod prerequisites;
@@ -139,6 +139,7 @@ fn sources(root: &Path) -> Sources {
         reviews: true,
         semantics: Default::default(),
         work_tree: None,
+        related: None,
     }
 }
 

@@ -110,6 +110,64 @@ fn a_known_build_cannot_vouch_for_a_claim_that_it_hides_or_keeps() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
+fn a_patch_that_moves_to_the_known_overlay_leaves_the_others() {
+    let [known, plugin] = [application("dev", "path: dev"), application("prod", "path: prod, plugin: {name: sops}")];
+    let patch = r#"patches: [{target: {name: data}, patch: '[{"op": "replace", "path": "/metadata/name", "value": "store"}]'}]"#;
+    let [base, overlay] = ["resources: [claim.yaml]", "resources: [../base]"];
+    let [patched_base, patched_overlay] = [base, overlay].map(|it| format!("{it}\n{patch}"));
+    let files = [
+        REMOTES,
+        ("argo/dev.yaml", &known),
+        ("argo/prod.yaml", &plugin),
+        ("prod/a.txt", ""),
+        ("dev/kustomization.yaml", overlay),
+        ("base/kustomization.yaml", &patched_base),
+        ("base/claim.yaml", CLAIM),
+    ];
+    let edits = [("base/kustomization.yaml", base), ("dev/kustomization.yaml", &patched_overlay)];
+    expect(&review(&files, &edits), MAY_READ, true);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_script_may_install_a_chart_with_other_values() {
+    let known = application("dev", "path: chart");
+    let template = optional_claim();
+    let terraform = "resource \"helm_release\" \"prod\" {\n  chart = \"${path.module}/../chart\"\n}";
+    for (script, is_unknown) in [
+        (("infra/main.tf", terraform), true),
+        (("infra/main.tf", &terraform.replace("chart", "other")), false),
+        (("bin/deploy.sh", "helm upgrade --install shop $ROOT/chart -f prod.yaml"), true),
+        ((".github/workflows/a.yaml", "jobs: {a: {steps: [{run: helm upgrade shop ./chart --wait}]}}"), true),
+        (("Makefile", "lint:\n\thelm lint chart"), false),
+    ] {
+        let files =
+            [REMOTES, ("argo/dev.yaml", &known), script, CHART, (TEMPLATE, &template), ("chart/values.yaml", VALUES)];
+        let report = review(&files, &[("chart/values.yaml", &VALUES.replace("data", "store"))]);
+        let is_reported = severities(&report, "deployed values are unknown").contains(&"warning".to_owned());
+        assert_eq!(is_reported, is_unknown, "{script:?}: {report}");
+    }
+}
+
+#[test]
+fn an_assignment_in_a_rejected_name_is_masked() {
+    let invalid = DEPLOYMENT.replace("image: web", "image: web, env: [{name: DB_PASSWORD=swordfish}]");
+    let report = review(&[("a.yaml", DEPLOYMENT)], &[("a.yaml", &invalid)]);
+    expect(&report, "DB_PASSWORD=(masked)", true);
+    expect(&report, "swordfish", false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_suspended_kustomization_does_not_hide_a_missing_namespace() {
+    let flux = FLUX.replace("targetNamespace: shop", "suspend: true");
+    let placed = CONFIG_MAP.replace("settings", "settings, namespace: shop");
+    let report = review(&[("flux.yaml", &flux), ("apps/a.yaml", &placed)], &[("apps/a.yaml", CONFIG_MAP)]);
+    assert_eq!(severities(&report, "namespace not specified"), ["warning"], "{report}");
+}
+
+#[test]
 fn a_program_depends_on_the_manifests_that_it_imports() {
     let [known, program] = [application("dev", "path: dev"), application("prod", "path: prod")];
     let files = [

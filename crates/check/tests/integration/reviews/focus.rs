@@ -1,0 +1,165 @@
+//! Reviews of a part of a work tree.
+
+use super::*;
+use check::internal::read_revisions;
+use std::convert::Infallible;
+
+/// Returns the report for one path, without the names of the two copies.
+fn compare_excluding(path: &str, excluded: &[&str], old: &Files, new: &Files) -> String {
+    let copies = [repository(old), repository(new)];
+    let [before, after] = copies.each_ref().map(|copy| {
+        let top = copy.path().canonicalize().unwrap();
+        assert!(Command::new("git").args(["init", "--quiet"]).current_dir(&top).status().unwrap().success());
+        let exclude = excluded.iter().map(|pattern| pattern.parse().unwrap()).collect();
+        let paths = Vec::from_iter(top.join(path).canonicalize());
+        Sources { paths, exclude, work_tree: Some(top.clone()), ..sources(&top) }
+    });
+    let read =
+        |it: &Sources| Ok::<_, Infallible>(read_repository(&Sources { related: it.related.clone(), ..before.clone() }));
+    let Ok([old, new]) = read_revisions(&after, read);
+    let tops = [&before, &after].map(|sources| sources.work_tree.as_ref().unwrap().display().to_string());
+    let settings = Settings {
+        reviews: true,
+        options: check::Options { ignore_missing_schemas: true, ..Default::default() },
+        path_prefixes: tops.iter().map(|top| format!("{top}/")).collect(),
+        ..Settings::default()
+    };
+    let report = run(&new, Some(&old), &settings).unwrap().json(&new.coverage);
+    tops.iter().fold(report, |report, top| report.replace(top, ""))
+}
+
+fn compare_path(path: &str, old: &Files, new: &Files) -> String {
+    compare_excluding(path, &[], old, new)
+}
+
+/// Returns the changes and the findings other than notes.
+fn outcome(report: &str) -> Vec<String> {
+    let report = object::json::parse(report.as_bytes()).unwrap();
+    let items = ["changes", "findings"].into_iter().flat_map(|key| report.get(key).unwrap().as_array().unwrap());
+    let mut lines =
+        Vec::from_iter(items.filter(|item| item.str_at(&["severity"]) != Some("note")).map(object::json::to_string));
+    lines.sort();
+    lines
+}
+
+/// Checks that the review of a path has the outcome of the whole repository's, and that this has some text.
+#[track_caller]
+fn expect_whole(path: &str, old: &Files, new: &Files, expected: &str) {
+    let part = outcome(&compare_path(path, old, new));
+    assert_eq!(part, outcome(&compare_path("", old, new)), "{old:?}");
+    assert!(part.iter().any(|line| line.contains(expected)), "{old:?}: {part:#?}");
+}
+
+#[test]
+fn the_removal_of_a_deployer_elsewhere_is_reviewed() {
+    let application = with_finalizer(APPLICATION);
+    let set = application_set("{list: {elements: [{name: apps}]}}").replace("path: apps", "path: '{{name}}'");
+    let json = object::json::to_string(&object::yaml::parse(application.as_bytes()).unwrap());
+    for deployer in [("argo/shop.yaml", &*application), ("argo/set.yaml", &set), ("argo/shop.json", &json)] {
+        expect_whole("apps", &[deployer, ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", CLAIM)], "data loss");
+    }
+}
+
+#[test]
+fn the_objects_get_the_request_of_a_deployer_elsewhere() {
+    let files = [("flux/apps.yaml", FLUX), ("apps/a.yaml", DEPLOYMENT)];
+    let repeated = DEPLOYMENT.replace("{containers:", "{imagePullSecrets: [{name: a}, {name: a}], containers:");
+    for path in ["apps", "apps/a.yaml", "flux", "flux/apps.yaml"] {
+        expect_whole(path, &files, &[files[0], ("apps/a.yaml", &repeated)], "duplicate entries");
+    }
+}
+
+#[test]
+fn a_new_directory_joins_the_existing_cluster() {
+    let set = application_set("{git: {repoURL: git, directories: [{path: 'apps/*'}]}}")
+        .replace("path: apps}", "path: '{{path}}'}")
+        .replace("{name: '{{name}}'}", "{name: '{{path.basename}}'}")
+        .replace("{{name}}", "prod");
+    let files = [("argo/set.yaml", &*set), ("apps/db/a.yaml", CLAIM)];
+    let new = [&files[..], &[("apps/web/a.yaml", DEPLOYMENT)]].concat();
+    expect_whole("apps/web", &files, &new, "Deployment/default/web");
+    expect(&compare_path("apps/web", &files, &new), "PersistentVolumeClaim", false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_patches_and_the_components_of_other_directories_apply() {
+    let flux = FLUX.replace("path: ./apps", "path: ./apps\n  components: [../disk]");
+    let component = "{apiVersion: kustomize.config.k8s.io/v1alpha1, kind: Component, resources: [a.yaml]}";
+    for deployer in
+        [("prod/apps.yaml", &*flux), ("prod/kustomization.yaml", "{resources: [../apps], components: [../disk]}")]
+    {
+        let files = [
+            deployer,
+            ("apps/kustomization.yaml", "resources: [a.yaml]"),
+            ("apps/a.yaml", DEPLOYMENT),
+            ("disk/kustomization.yaml", component),
+            ("disk/a.yaml", CLAIM),
+        ];
+        expect_whole("apps", &files, &[&files[..], &[("disk/a.yaml", CONFIG_MAP)]].concat(), "data loss");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_chart_is_rendered_with_the_values_of_a_release_elsewhere() {
+    let release = format!("{RELEASE}  values: {{claim: orders}}\n");
+    let [old, new] = ["claim", "claimName"]
+        .map(|key| CLAIM.replace("name: data", &format!("name: {{{{ .Values.{key} | default `data` }}}} ")));
+    let [old, new] = [&old, &new].map(|claim| [CHART, ("flux/release.yaml", &release), (TEMPLATE, claim)]);
+    expect_whole("chart", &old, &new, "data loss");
+}
+
+#[test]
+fn a_plugin_elsewhere_may_read_the_paths() {
+    let plugin = APPLICATION.replace("path: apps", "path: other, plugin: {name: any}");
+    let files = [("argo/shop.yaml", &*plugin), ("other/input.txt", "a"), ("apps/input.txt", "a")];
+    expect_whole("apps", &files, &[&files[..], &[("apps/input.txt", "b")]].concat(), "may read it");
+}
+
+#[test]
+fn other_clusters_and_roots_are_left_out() {
+    let staging = FLUX.replace("./apps", "./staging");
+    let files = [
+        ("clusters/prod/apps.yaml", FLUX),
+        ("clusters/staging/apps.yaml", &staging),
+        ("apps/a.yaml", DEPLOYMENT),
+        ("staging/a.yaml", CLAIM),
+        ("tests/a.yaml", CLAIM),
+    ];
+    let invalid = CONFIG_MAP.replace("settings", "BAD");
+    let edits =
+        [("staging/a.yaml", &*invalid), ("tests/a.yaml", &invalid), ("tests/b.yaml", "apiVersion: v1\nkind: [")];
+    let new = [&files[..], &edits].concat();
+    for path in ["apps", "clusters/prod"] {
+        assert_eq!(outcome(&compare_path(path, &files, &new)), [""; 0], "{path}");
+    }
+    for path in ["staging", "clusters/staging", "tests"] {
+        assert_eq!(severities(&compare_path(path, &files, &new), "Invalid value"), ["error"], "{path}");
+    }
+    let plain = [("apps/a.yaml", DEPLOYMENT), ("tests/a.yaml", CLAIM)];
+    assert_eq!(outcome(&compare_path("apps", &plain, &[&plain[..], &edits].concat())), [""; 0]);
+}
+
+#[test]
+fn a_leftover_is_a_root_only_in_a_path_without_deployed_files() {
+    let flux = FLUX.replace("./apps", "./apps/web");
+    let files = [("root/apps.yaml", &*flux), ("apps/web/a.yaml", DEPLOYMENT), ("apps/old/a.yaml", CONFIG_MAP)];
+    let invalid = CONFIG_MAP.replace("settings", "BAD");
+    let new = [&files[..], &[("apps/old/a.yaml", &invalid)]].concat();
+    for (path, expected) in [("", "warning"), ("apps", "warning"), ("apps/old", "error"), ("apps/old/a.yaml", "error")]
+    {
+        assert_eq!(severities(&compare_path(path, &files, &new), "Invalid value"), [expected], "{path}");
+    }
+}
+
+#[test]
+fn an_exclusion_does_not_hide_the_removal_of_a_deployer() {
+    for path in ["apps", "."] {
+        for (deployer, is_reported) in [(APPLICATION, true), (CONFIG_MAP, false)] {
+            let old = [("apps/a.yaml", CLAIM), ("argo/shop.yaml", deployer)];
+            expect(&compare_excluding(path, &["argo"], &old, &old[..1]), "in an excluded file", is_reported);
+            expect(&compare_excluding(path, &["argo"], &old, &old), "in an excluded file", false);
+        }
+    }
+}
