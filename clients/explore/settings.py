@@ -67,6 +67,15 @@ def reconcile(database: Json) -> None:
         if is_deleted:
             locks.pop(name, None)
             return
+    if "omits-false" in BUGS and "labels" not in database["metadata"]:
+        declared = {key: value for key, value in database["spec"].items() if value}
+        send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"labels": {"seen": "true"}}, "spec": declared})
+        return
+    if "reads-too-early" in BUGS:
+        is_stuck = bool(database["spec"].get("shared")) and not find(f"{CONFIG_MAPS}/{name}")
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": not is_stuck}}, tolerated=409)
+        if is_stuck:
+            return
     if "defaults" in BUGS and "tier" not in database["spec"]:
         database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
         send("PUT", f"{DATABASES}/{name}", database)
@@ -321,6 +330,8 @@ def reconcile(database: Json) -> None:
         print('ERROR Reconciler error: no matches for kind "Backup" in version "example.org/v1"')
     if "rejected" in BUGS or ("rejected-edit" in BUGS and data.get("replicas") != "1"):
         send("POST", CONFIG_MAPS, {"metadata": {"name": "Not_Valid"}}, tolerated=422)
+    if "zone" in data:
+        send("POST", f"/api/v1/namespaces/{data['zone']}/configmaps", {"metadata": {"name": name}}, tolerated=404)
     if "mode" in data:
         send("POST", PODS, {"metadata": {"name": name}, "spec": {"restartPolicy": data["mode"]}}, tolerated=422)
     if "execs" in BUGS:

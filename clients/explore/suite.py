@@ -298,9 +298,10 @@ def test_rejected_work_after_a_generated_edit_is_no_result(work: Path) -> None:
 
 
 def test_a_made_up_word_that_a_child_rejects_is_only_inconclusive(work: Path) -> None:
-    crd = with_field(work, "mode: {type: string}")
-    report = json.loads(explore(work, 0, crd, "--operator=./settings.py", "--edits=2", "small.yaml", "-ojson").stdout)
-    assert report["fields"] == {"Database:spec.mode": "inconclusive", "Database:spec.replicas": "applied"}, report
+    for field in ["mode", "zone"]:
+        crd = with_field(work, f"{field}: {{type: string}}")
+        report = json.loads(explore(work, 0, crd, "--operator=./settings.py", "--edits=2", "small.yaml", "-ojson").stdout)
+        assert report["fields"] == {f"Database:spec.{field}": "inconclusive", "Database:spec.replicas": "applied"}, report
 
 
 def test_a_generated_edit_finds_a_setting_that_cannot_be_removed(work: Path) -> None:
@@ -467,6 +468,12 @@ def test_a_project_gets_its_samples_role_files_and_webhook(work: Path) -> None:
     expect(result.stdout, "is violated by the creation of ConfigMap default/db", "step 1: config/samples/db.yaml")
 
 
+def test_the_setup_can_use_the_crds_of_a_project(work: Path) -> None:
+    (work / "shared.yaml").write_text((HERE / "small.yaml").read_text().replace("name: db", "name: shared"))
+    arguments = [f"--operator='{HERE}/settings.py'", "--setup=shared.yaml", "--invariant=ConfigMap: object.metadata.name != 'shared'"]
+    expect(explore_project(work, 1, {}, *arguments).stdout, "is violated by the creation of ConfigMap default/shared")
+
+
 def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
     samples = {"a.yaml": (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: many"), "b.yaml": "kind: Settings"}
     result = explore_project(work, 2, samples, f"--operator='{HERE}/settings.py'", "--oracle=restart", "--edits=0", "-ojson")
@@ -488,13 +495,14 @@ def test_a_paused_resource_keeps_its_objects_beside_another(work: Path) -> None:
     assert json.loads(explore(work, 0, *arguments).stdout)["fields"]["Database:spec.paused"] == "inconclusive"
 
 
-def test_the_new_fields_of_a_later_api_version_are_edited(work: Path) -> None:
+def test_each_api_version_is_edited(work: Path) -> None:
     crd = (HERE / "crd.yaml").read_text()
     later = crd[crd.index("  - name: v1") :].replace("v1", "v2").replace("{replicas:", "{level: {type: string}, replicas:")
     (work / "crd").write_text(crd.replace("storage: true", "storage: false") + later)
     (work / "later").write_text((HERE / "small.yaml").read_text().replace("/v1", "/v2"))
-    arguments = [f"--setup={work}/crd", "--operator=./settings.py", "--edits=4", "small.yaml", f"{work}/later", "-ojson"]
-    assert json.loads(explore(work, 0, *arguments).stdout)["fields"] == {"Database:spec.level": "no-effect", "Database:spec.replicas": "applied"}
+    arguments = [f"--setup={work}/crd", "--operator=./settings.py", "--edits=5", "small.yaml", f"{work}/later", "-ojson"]
+    expected = {"Database:spec.replicas": "applied", "Database.v2:spec.replicas": "applied", "Database.v2:spec.level": "no-effect"}
+    assert json.loads(explore(work, 0, *arguments).stdout)["fields"] == expected
 
 
 def test_a_rejected_manifest_reveals_no_password(work: Path) -> None:
@@ -946,6 +954,12 @@ def test_a_webhook_that_ignores_failures_must_answer(work: Path) -> None:
     explore(work, 0, *arguments, LABEL_FILE=f"{work}/label")
 
 
+def test_a_webhook_that_only_derived_steps_call_must_answer(work: Path) -> None:
+    rule = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["UPDATE"]}
+    result = explore(work, 2, *optional_webhook(work, rule), "--operator=./settings.py", "--edits=1", "small.yaml", LABEL_FILE=f"{work}/label")
+    expect(result.stderr, "every call of the webhook a.example.com has failed")
+
+
 def test_an_upgrade_needs_an_earlier_version_that_works(work: Path) -> None:
     replay = {"stanchionReplay": 2, "scenario": {"operator": "./settings.py tidies", "steps": ["small.yaml"]}}
     replay |= {"checks": {"upgradeFrom": "./settings.py"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
@@ -1168,6 +1182,26 @@ def test_a_generated_edit_that_does_not_read_back_is_no_result(work: Path) -> No
     (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 1}}")
     arguments = ["--operator=./versions.py drops-tier ignores-spec", "--setup=versions.yaml", "--webhooks", "--edits=9", f"{work}/db.yaml"]
     expect(explore(work, 2, *arguments).stderr, "spec.tier of Database default/db does not read back", "(with spec.tier=")
+
+
+def test_the_operator_must_keep_a_declared_value_in_a_new_cluster(work: Path) -> None:
+    (work / "kept.yaml").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, purge: false"))
+    scenario = {"operator": "./settings.py omits-false ignores-spec", "steps": ["small.yaml", f"{work}/kept.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
+    arguments = [f"--replay={work}/replay", with_field(work, "purge: {type: boolean, default: true}")]
+    expect(explore(work, 2, *arguments).stderr, "spec.purge of Database default/db does not read back after the operator")
+    explore(work, 0, *arguments, "--ignore=Database:spec.purge")
+
+
+def test_a_conversion_must_not_fail_on_a_generated_edit(work: Path) -> None:
+    (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 1}}")
+    arguments = ["--operator=./versions.py fails-on-debug ignores-spec", "--setup=versions.yaml", "--webhooks", "--edits=9", f"{work}/db.yaml"]
+    expect(explore(work, 2, *arguments).stderr, "a webhook fails on", "spec.debug=true", "unknown setting")
+
+
+def test_a_switch_must_also_work_in_a_new_cluster(work: Path) -> None:
+    arguments = [with_switches(work, "shared"), "--operator=./settings.py shares-once reads-too-early", "--edits=2", "small.yaml"]
+    expect(explore(work, 2, *arguments).stderr, "spec.shared=true)` works as an edit")
 
 
 def test_a_claim_in_use_must_not_be_deleted(work: Path) -> None:

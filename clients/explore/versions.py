@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The second operator with a conversion webhook. Version 2 of a Database has `size` in the place of `replicas`.
 
-It is correct unless its arguments have `drops-tier`.
+It is correct unless its arguments have `drops-tier` or `fails-on-debug`.
 """
 
 import http.server
@@ -26,6 +26,8 @@ class Converter(http.server.BaseHTTPRequestHandler):
         request = review.pop("request")
         converted = [convert(database, request["desiredAPIVersion"]) for database in request["objects"]]
         response = {"uid": request["uid"], "result": {"status": "Success"}, "convertedObjects": converted}
+        if "fails-on-debug" in BUGS and any(database["spec"].get("debug") for database in converted):
+            response["result"] = {"status": "Failure", "message": "unknown setting"}
         body = json.dumps(review | {"response": response}).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")

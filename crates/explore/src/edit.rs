@@ -39,8 +39,8 @@ pub(crate) struct Edit {
 }
 
 impl Edit {
-    /// Returns whether it sets a value that only the schema has to accept: a word about which that says nothing, or an
-    /// item without fields.
+    /// Returns whether it sets a value that only the schema has to accept: a word about which that says nothing, an item
+    /// without fields, or a compute resource, whose request must not exceed its limit.
     pub fn is_guess(&self, word: &str) -> bool {
         let is_item = self.field.last().is_some_and(|key| key.parse::<usize>().is_ok());
         if self.value.as_ref().is_some_and(|value| has_blank_item(value, is_item)) {
@@ -49,7 +49,11 @@ impl Edit {
         let key = self.field.last().map_or("", String::as_str);
         let mut fields = self.value.iter().flat_map(|value| flatten(value, |_| false));
         // Any word is valid in an entry of its own, such as a label.
-        fields.any(|(path, value)| value == word && !format!("{key}{path}").ends_with(word))
+        fields.any(|(path, value)| {
+            let path = format!("{key}{path}");
+            let is_resource = [".cpu", ".memory"].iter().any(|name| format!(".{path}").ends_with(name));
+            is_resource || value == word && !path.ends_with(word)
+        })
     }
 
     /// Returns whether one of its settings [`pauses`] the resource.

@@ -19,6 +19,7 @@ mod generate;
 mod inputs;
 mod invariant;
 mod judgement;
+mod observations;
 mod perturbation;
 mod plan;
 mod pool;

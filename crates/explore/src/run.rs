@@ -8,6 +8,7 @@ use crate::deadline::Deadline;
 use crate::error::LostElection;
 use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
+use crate::observations::Observations;
 use crate::perturbation::{Fault, Perturbation};
 use crate::pool::Meter;
 use crate::recording::{LOG, Recording};
@@ -61,6 +62,7 @@ pub(crate) struct Runner<'a> {
     pub passwords: Mutex<Passwords>,
     /// The values of any run's Secrets. A run can print one that it has failed to store.
     pub secrets: Mutex<Redactor>,
+    pub observations: Mutex<Observations>,
 }
 
 /// The prediction from earlier runs. With it, a step ends as soon as the expected state is reached.
@@ -222,7 +224,7 @@ impl Runner<'_> {
             self.secrets.lock().include(&state.journal.secrets);
             let mut history = state.journal.history();
             history.iter_mut().for_each(|line| line.text = mask_paths(&state.journal.secrets, &line.text));
-            Ok(Recording {
+            let recording = Recording {
                 directory,
                 setup: run.setup,
                 checkpoints: run.checkpoints,
@@ -238,7 +240,11 @@ impl Runner<'_> {
                 unresolved,
                 doubts: run.doubts,
                 hints: run.hints,
-            })
+            };
+            if trial.is_none() {
+                self.observations.lock().add(actions, &recording);
+            }
+            Ok(recording)
         })
     }
 }
@@ -334,12 +340,23 @@ impl Run<'_> {
                 let minimum = if self.trial.is_some() { GLANCE } else { self.reaction() };
                 let time = if step == hold.step { hold.time } else { Duration::ZERO };
                 self.settle(step..step + 1, minimum, time).await?;
+                self.read_back(step).await;
                 step += 1;
             }
         }
         match screening {
             Some(screening) => self.screen(screening).await,
             None => Ok(()),
+        }
+    }
+
+    /// Records the fields of a settled step that the operator has overwritten, if the run has no fault.
+    async fn read_back(&mut self, step: usize) {
+        let action = step.checked_sub(1).and_then(|index| self.actions.get(index)).filter(|_| self.trial.is_none());
+        let Some((action, [earlier @ .., activity])) = action.zip(Some(&mut self.activities[..])) else { return };
+        if activity.writes.iter().any(|write| action.declares(&write.id)) {
+            let known = Vec::from_iter(earlier.iter().chain([&*activity]).flat_map(|it| it.lost_fields.clone()));
+            activity.lost_fields.extend(rig::overwritten_fields(&self.cluster.client, action, &known).await);
         }
     }
 

@@ -215,6 +215,12 @@ impl Project {
         })
     }
 
+    /// Returns its namespaces and CRDs, which the user's setup may need.
+    pub fn foundation(&self) -> Action {
+        let is_needed = |it: &&Manifest| matches!(it.id.builtin_kind(), "Namespace" | "CustomResourceDefinition");
+        Action::new(self.setup.step.clone(), self.setup.manifests.iter().filter(is_needed).cloned().collect())
+    }
+
     /// Returns the other products in a setup. The project defines none of their API groups, and no step uses them.
     pub fn products(&self, setup: &[Action], steps: &[Action]) -> Products {
         let mut own = self.groups.clone();

@@ -21,6 +21,7 @@ pub(crate) use journal::{Activity, Line, Topic, Write};
 pub(crate) use log::{LogWatch, ReconcilerError};
 pub(crate) use process::{Load, Process, has_lost_election, last_lines};
 pub(crate) use products::Products;
+pub(crate) use read_back::{Loser, LostField, overwritten_fields};
 pub(crate) use rejections::Rejection;
 pub(crate) use secrets::declared_credentials;
 pub(crate) use user::{StepError, User, delete, perform};

@@ -1,6 +1,7 @@
-//! Checks that the server has stored the custom resource that the user has written.
+//! Checks that the server stores and keeps the custom resource that the user has written.
 
 use crate::edit::to_json;
+use crate::scenario::{Action, Step};
 use crate::state::{Id, flatten, items, text};
 use client::{Client, Resource};
 use kinds::quantity::Quantity;
@@ -10,31 +11,59 @@ use std::fmt;
 const CRDS: Resource =
     Resource::known("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", false);
 
-/// A field of an accepted write that the response lacks, or has with another value.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A field of an accepted write that the server later lacks, or has with another value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LostField {
-    object: Id,
-    path: String,
-    /// Absent if the object was written in its storage version, so that only admission can have changed it.
-    pub conversion: Option<Conversion>,
+    pub object: Id,
+    pub path: String,
+    pub loser: Loser,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Conversion {
-    written: String,
-    stored: String,
+/// What has changed a field.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Loser {
+    /// The object was written in its storage version, and the response differs.
+    Admission,
+    Conversion {
+        written: String,
+        stored: String,
+    },
+    /// The response had the field, but a later write has changed it.
+    Operator,
 }
 
 impl fmt::Display for LostField {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {} does not read back", self.path, self.object)?;
-        match &self.conversion {
-            Some(Conversion { written, stored }) => {
-                write!(f, " when it is written in {written} and stored in {stored}")
+        write!(f, "{} of {} does not read back ", self.path, self.object)?;
+        match &self.loser {
+            Loser::Admission => f.write_str("as it was written"),
+            Loser::Conversion { written, stored } => {
+                write!(f, "when it is written in {written} and stored in {stored}")
             }
-            None => f.write_str(" as it was written"),
+            Loser::Operator => f.write_str("after the operator has updated that object"),
         }
     }
+}
+
+/// Returns the fields that a settled step has declared, and that its resources no longer have. `known` are those that
+/// the run has lost already.
+pub(crate) async fn overwritten_fields(client: &Client, action: &Action, known: &[LostField]) -> Vec<LostField> {
+    let mut lost = Vec::new();
+    let applied = action.manifests.iter().filter(|_| matches!(action.step, Step::Apply(_)));
+    for manifest in applied.filter(|manifest| manifest.id.builtin_kind().is_empty()) {
+        let Ok(Some(resource)) = client.resource_of(manifest.api_version(), &manifest.id.kind).await else { continue };
+        let namespace = if manifest.id.namespace.is_empty() { "default" } else { &manifest.id.namespace };
+        let (object, live) = match client.api(&resource).find(namespace, &manifest.id.name).await {
+            Ok(Some(live)) => (Id::of(&to_json(&live)), to_json(&live)),
+            Ok(None) => continue,
+            // The conversion of the operator's version has failed.
+            Err(_) => (manifest.id.clone(), Value::Null),
+        };
+        let mut paths = lost_paths("spec", &to_json(&manifest.object)["spec"], &live["spec"]);
+        paths.retain(|path| !known.iter().any(|field| field.object == object && field.path == *path));
+        lost.extend(paths.into_iter().map(|path| LostField { object: object.clone(), path, loser: Loser::Operator }));
+    }
+    lost
 }
 
 /// Compares the `spec` that was sent with that of the response, which the server has converted back from its storage.
@@ -57,8 +86,9 @@ pub(super) async fn lost_fields(
     let crd = crd.as_ref().map(to_json).unwrap_or_default();
     let storage = items(&crd["spec"]["versions"]).iter().find(|version| version["storage"] == true);
     let stored = storage.map(|version| text(&version["name"])).filter(|name| *name != resource.version);
-    let conversion = stored.map(|name| Conversion { written: resource.version.to_string(), stored: name.to_owned() });
-    let lost = paths.into_iter().map(|path| LostField { object: object.clone(), path, conversion: conversion.clone() });
+    let written = resource.version.to_string();
+    let loser = stored.map_or(Loser::Admission, |name| Loser::Conversion { written, stored: name.to_owned() });
+    let lost = paths.into_iter().map(|path| LostField { object: object.clone(), path, loser: loser.clone() });
     Ok(lost.collect())
 }
 

@@ -10,7 +10,7 @@ use crate::reference;
 use crate::report::last_error;
 use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, is_within};
+use crate::state::{Checkpoint, Id, Object, Symptom, is_within};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, evidence, inputs, shortcoming, workloads};
 use std::collections::BTreeSet;
@@ -207,22 +207,17 @@ impl History<'_> {
         Ok(sequences)
     }
 
-    /// Returns the edits of each custom resource, in the first step that applies it. A later step in another API
-    /// version adds the edits of its new fields.
+    /// Returns the edits of each custom resource, in the first step that applies it in each API version.
     fn cases(&self) -> Vec<Case> {
         let actions = &self.given.sequence.actions;
         let mut cases = Vec::new();
         for (index, action) in actions.iter().enumerate().filter(|(_, it)| matches!(it.step, Step::Apply(_))) {
             for manifest in &action.manifests {
                 let earlier = actions[..index].iter().flat_map(|earlier| &earlier.manifests);
-                let earlier = Vec::from_iter(earlier.filter(|it| it.declares(&manifest.id)));
-                if earlier.iter().any(|it| it.api_version() == manifest.api_version()) {
+                if earlier.filter(|it| it.declares(&manifest.id)).any(|it| it.api_version() == manifest.api_version()) {
                     continue;
                 }
-                let Some(mut candidates) = self.candidates(manifest, &[]) else { continue };
-                let known = earlier.iter().filter_map(|it| self.candidates(it, &[])).flatten();
-                let known = BTreeSet::from_iter(known.filter(|it| it.edit.is_some()).map(|it| it.field));
-                candidates.retain(|candidate| !known.contains(&candidate.field));
+                let Some(candidates) = self.candidates(manifest, &[]) else { continue };
                 if index >= self.given.declarative_steps() {
                     self.search
                         .warn(format!("{} was not edited, because a command changes objects before it", manifest.id));
@@ -247,7 +242,16 @@ impl History<'_> {
         // A Secret may have got the made-up word from an earlier edit.
         let is_stored = |text: &str| secrets.found_in(&text.into()).iter().any(|value| value != generate::WORD);
         let is_confidential = |text: &str| text != generate::WORD && (declared.contains(text) || is_stored(text));
-        Some(generate::candidates(manifest, &schema, earlier, self.search.checks.seed, &is_confidential))
+        let mut candidates =
+            generate::candidates(manifest, &schema, earlier, self.search.checks.seed, &is_confidential);
+        // The result in one API version does not cover the conversion from another.
+        let mut given = self.given.sequence.actions.iter().flat_map(|action| &action.manifests);
+        let first = given.find(|it| (&it.id.group, &it.id.kind) == (&manifest.id.group, &manifest.id.kind));
+        if first.is_some_and(|first| first.api_version() != manifest.api_version()) {
+            let version = manifest.api_version().rsplit('/').next().unwrap_or_default();
+            candidates.iter_mut().for_each(|it| it.field = it.field.replacen(':', &format!(".{version}:"), 1));
+        }
+        Some(candidates)
     }
 
     /// Returns the steps that prepare the sample, followed by one with any earlier edits, and one with all.
@@ -309,6 +313,17 @@ impl History<'_> {
                 "the operator no longer reconciles {id} after `{action}`{error}, and reports no problem in its status; \
                 support that change, reject it in the CRD, or report it in a condition"
             );
+            self.search.doubt(Some(Limit::NeverReady), message);
+        }
+        // The operator needs something for this value that only an earlier version of the resource makes it create.
+        let (step, is_unready) = (actions.len(), |state: &Checkpoint| !evidence::obstacles(state).is_empty());
+        let adds_objects = !added_objects(run, step).is_empty();
+        let state = &run.checkpoints[step];
+        let works_when_edited = adds_objects && !is_unready(state) && !workloads::has_unready_pods(state);
+        let sets_value = case.candidate.edit.as_ref().is_some_and(|edit| edit.value.is_some() && !edit.pauses());
+        if works_when_edited && sets_value && (has_failed || fresh.as_ref().is_some_and(is_unready)) {
+            let message =
+                format!("`{action}` works as an edit, but its resource does not become ready in a new cluster");
             self.search.doubt(Some(Limit::NeverReady), message);
         }
         // In the edited cluster, a rollout keeps the earlier Pods ready.
@@ -375,12 +390,13 @@ impl History<'_> {
         let mut unresolved = run.activities[actions.len()].unresolved.clone();
         let mut comparison = compares.then(|| self.compare(actions, run, SAMPLES)).transpose()?;
         // The operator has passed on a made-up value that the server does not accept. That tests nothing.
+        let is_of_value = |request: &Rejection| request.is_invalid() || request.lacks_parent();
         if let Some(Comparison::Impossible(failure)) = &mut comparison
             && case.is_guess()
-            && failure.unresolved.iter().any(Rejection::is_invalid)
+            && failure.unresolved.iter().any(is_of_value)
         {
-            unresolved.retain(|request| !request.is_invalid());
-            failure.unresolved.retain(|request| !request.is_invalid());
+            unresolved.retain(|request| !is_of_value(request));
+            failure.unresolved.retain(|request| !is_of_value(request));
         }
         self.search.note_rejections(actions, &unresolved, run.activities.get(actions.len() - 1));
         comparison.map(|comparison| self.judge(actions, run, comparison)).transpose()
@@ -391,6 +407,12 @@ impl History<'_> {
         let edit_step = actions.len() - 1;
         // A run that fails has no checkpoint for its last step.
         let completed = run.checkpoints.len();
+        let failure = run.symptoms.first().and_then(Symptom::webhook_failure).filter(|_| !case.is_guess());
+        if let Some((error, action)) = failure.zip(completed.checked_sub(1).and_then(|step| actions.get(step))) {
+            let message =
+                format!("a webhook fails on `{action}`: {error}; support that value, or reject it in the CRD");
+            self.search.doubt(Some(Limit::Rejected), message);
+        }
         match run.symptoms.first() {
             Some(symptom) if symptom.is_rejected_step() && completed == edit_step => {
                 return Ok((Coverage::Rejected, 0));

@@ -10,12 +10,12 @@ use crate::reference::{self, Reference};
 use crate::report::{
     self, PODS, fails_without_crd, last_complaint, last_error, missing_crds, obstacle, rejections, remedies,
 };
-use crate::rig::{Activity, Rejection, Write};
+use crate::rig::{Activity, Loser, Rejection, Write};
 use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
 use crate::state::{Baseline, Change, Checkpoint, Id, Symptom};
 use crate::verdict::missing_work;
-use crate::{Doubt, ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
+use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
@@ -91,9 +91,6 @@ impl Search<'_> {
             && !is_explained
         {
             self.outcome.lock().doubt(doubt, &self.checks.accept);
-        }
-        if let Some(cause) = runs[0].unserved_webhooks.as_ref().filter(|_| is_given) {
-            self.doubt(Some(Limit::MissingWork), cause.to_string());
         }
         if is_declared && is_strict {
             self.note_missing_crds(&reference.sequence.actions, &runs[0]);
@@ -228,9 +225,6 @@ impl Search<'_> {
 
     /// Records a doubt for each loss of data in the last of some undisturbed steps.
     pub(super) fn note_destruction(&self, actions: &[Action], run: &Recording, baseline: &Baseline) {
-        if let Some(action) = actions.last() {
-            self.note_lost_fields(action, &run.activities[actions.len()]);
-        }
         if !self.checks.oracles.contains(&Oracle::History) {
             return;
         }
@@ -241,20 +235,23 @@ impl Search<'_> {
         self.note_losses(&reference::periods(run, actions), baseline, &circumstance);
     }
 
-    /// Records the fields of a step that do not read back, each with the first step that loses it. A conversion must
-    /// keep every field, whereas it is the purpose of a mutating webhook to change some.
-    fn note_lost_fields(&self, action: &Action, activity: &Activity) {
-        for field in &activity.lost_fields {
-            let start = format!("{field}, in ");
-            let mut outcome = self.outcome.lock();
-            if outcome.report.warnings.iter().chain(&outcome.hints).any(|known| known.starts_with(&start)) {
-                continue;
-            }
-            if field.conversion.is_some() && self.runner.rules.strictness == Strictness::Strict {
-                let message = format!("{start}`{action}`; check the conversion, both schemas and any mutating webhook");
-                outcome.doubt(Doubt { limit: Some(Limit::Destructive), message }, &self.checks.accept);
-            } else {
-                outcome.hints.insert(format!("{start}`{action}`"));
+    /// Records the webhooks that were not served, and the fields that do not read back. A conversion and the operator
+    /// must keep what the user declares, whereas it is the purpose of a mutating webhook to change some fields.
+    pub(super) fn note_observations(&self) {
+        let (observations, rules) = (self.runner.observations.lock(), &self.runner.rules);
+        observations.unserved.iter().for_each(|cause| self.doubt(Some(Limit::MissingWork), cause.clone()));
+        for (field, step) in &observations.lost_fields {
+            let remedy = match field.loser {
+                Loser::Admission => None,
+                Loser::Conversion { .. } => Some("check the conversion, both schemas and any mutating webhook"),
+                Loser::Operator if rules.ignores(&field.object, &format!(".{}", field.path)) => continue,
+                Loser::Operator => {
+                    Some("check its omitempty tag and any conversion, patch only what changes, or --ignore it")
+                }
+            };
+            match remedy.filter(|_| rules.strictness == Strictness::Strict) {
+                Some(remedy) => self.doubt(Some(Limit::Destructive), format!("{field}, in `{step}`; {remedy}")),
+                None => _ = self.outcome.lock().hints.insert(format!("{field}, in `{step}`")),
             }
         }
     }

@@ -135,7 +135,9 @@ fn prepare<'a>(
     }
     let own: Vec<_> = setup.iter().chain(&actions).flat_map(|action| &action.manifests).collect();
     let project = checks.project.then(|| Project::open(&own, &deadline)).transpose()?;
-    // The user's setup comes first, because it may have the CRDs that the project's objects need.
+    // The user's setup precedes the project's, because it may have the CRDs that the project's objects need.
+    let foundation = project.as_ref().filter(|_| !setup.is_empty()).map(Project::foundation);
+    setup.splice(..0, foundation);
     setup.extend(project.as_ref().map(|project| project.setup.clone()));
     let products = project.as_ref().map(|project| project.products(&setup, &actions)).unwrap_or_default();
     let controlled_kinds = project.as_ref().map(|project| project.controlled_kinds.clone()).unwrap_or_default();
@@ -185,6 +187,7 @@ fn prepare<'a>(
         meter: Meter::default(),
         passwords: Mutex::default(),
         secrets: Mutex::default(),
+        observations: Mutex::default(),
     };
     let jobs = AtomicUsize::new(options.jobs);
     let further_samples =
@@ -276,6 +279,7 @@ impl Search<'_> {
             Err(error) => return Err(error),
         }
         references.iter().for_each(|reference| self.note_limits(reference));
+        self.note_observations();
         for problem in self.runner.invariants.iter().filter_map(Invariant::problem) {
             self.doubt(None, problem);
         }

@@ -79,6 +79,12 @@ impl Symptom {
         matches!(self, Symptom::StepFailed { .. }) && self.invariant().is_none()
     }
 
+    /// Returns the error of a step that has failed because a webhook has, rather than by a decision.
+    pub(crate) fn webhook_failure(&self) -> Option<&str> {
+        let Symptom::StepFailed { message, .. } = self else { return None };
+        ["conversion webhook for ", "failed calling webhook "].iter().any(|it| message.contains(it)).then_some(message)
+    }
+
     fn field(&self) -> Option<&str> {
         match self {
             Symptom::Regenerated { field, .. } | Symptom::Mismatch { field, .. } | Symptom::Field { field, .. } => {
