@@ -63,7 +63,7 @@ pub struct Inventory {
     pub(crate) files: Snapshot,
     /// The top of the work tree, or of its temporary copy, in a comparison with a Git revision.
     pub(crate) work_tree: Option<PathBuf>,
-    /// The user's paths relative to that top, unless they cover the whole work tree.
+    /// The user's paths relative to that top, except for the top itself.
     pub(crate) focus: Vec<PathBuf>,
     /// The custom kinds whose objects have lost their namespace. They are listed only for a review.
     pub(crate) cluster_kinds: ClusterKinds,

@@ -211,12 +211,13 @@ fn place(
     hidden: &[Hidden],
 ) -> HashMap<usize, (Site, Option<Doubt>)> {
     let trees = Trees::new(context, &roots, nodes);
-    let mut placements = trees.placements(files, hidden);
-    let named = trees.in_unused_paths(&placements);
-    if !named.is_empty() {
-        roots.iter_mut().for_each(|root| root.is_named |= named.contains(&root.node));
-        placements = Trees::new(context, &roots, nodes).placements(files, hidden);
-    }
+    let is_named = |root: &Root| {
+        context.is_in_unused_path(&root.file)
+            && (context.names.named().contains(&root.file) || !trees.is_left_out(root))
+    };
+    let named = Vec::from_iter(roots.iter().map(is_named));
+    roots.iter_mut().zip(named).for_each(|(root, is_named)| root.is_named |= is_named);
+    let mut placements = Trees::new(context, &roots, nodes).placements(files, hidden);
     placements.retain(|root, _| !context.is_unrelated(&nodes[*root].file));
     placements
 }
@@ -300,17 +301,6 @@ impl<'a> Trees<'a> {
             }
         };
         self.roots.iter().map(|root| (root.node, place(root))).collect()
-    }
-
-    /// Returns the nodes of the roots in those of the user's paths in which nothing is deployed, if they are only a part of
-    /// a work tree. Naming such a path asks for its errors.
-    fn in_unused_paths(&self, placements: &HashMap<usize, (Site, Option<Doubt>)>) -> HashSet<usize> {
-        let is_deployed = |node: &&Node| placements.get(&node.root).is_some_and(|it| it.1 != Some(Doubt::Unreached));
-        let read = || self.nodes.iter().filter(is_deployed).flat_map(|node| node.build.read().chain([&node.file]));
-        let named = self.context.names.named().iter().filter(|_| self.context.surroundings().is_some());
-        let unused = Vec::from_iter(named.filter(|path| !read().any(|file| file.starts_with(path))));
-        let inside = self.roots.iter().filter(|root| unused.iter().any(|path| root.file.starts_with(path)));
-        inside.filter(|root| !self.is_left_out(root)).map(|root| root.node).collect()
     }
 
     /// Returns the roots that start clusters. Where deployers are mostly nested, one that nothing applies is a leftover or

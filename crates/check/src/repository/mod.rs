@@ -42,7 +42,7 @@ pub(crate) mod wildcard;
 mod work_tree;
 
 pub use definitions::SAVED_HEADER;
-pub use focus::read_revisions;
+pub use focus::{Survey, read_revisions};
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
@@ -112,8 +112,8 @@ pub struct Sources {
     pub semantics: runtime::internal::Semantics,
     /// The canonical top of the work tree, if all of its files are read and not only those in `paths`.
     pub work_tree: Option<PathBuf>,
-    /// If this is set, only these roots outside `paths` are kept. They are relative to the top of the work tree.
-    pub related: Option<BTreeSet<PathBuf>>,
+    /// Decides which roots of that work tree are reviewed. Without it, all of them are.
+    pub survey: Option<Survey>,
 }
 
 impl Sources {
@@ -342,7 +342,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         scopes::drop_namespaces(&context.cluster_kinds, &mut input.manifests);
         scopes::drop_namespaces(&context.cluster_kinds, &mut skipped);
     }
-    let named = context.names.named().iter().filter(|_| context.surroundings().is_some());
+    let named = context.names.named().iter().filter(|path| sources.work_tree.as_ref().is_some_and(|top| top != *path));
     Inventory {
         focus: named.map(|path| snapshot::key(&context, path)).collect(),
         input,
@@ -425,7 +425,13 @@ fn select(context: &Context<'_>) -> (Selection, Vec<File>) {
         (!is_selected && !context.is_ignored(&path)).then(|| context.names.of(&path).into())
     };
     let surroundings = context.surroundings().map(|top| files::Surroundings { top, name: &name });
-    let mut selection = files::select_with(&sources.paths, surroundings, &sources.exclude);
+    // The surroundings have the chart that renders a named template.
+    let is_template = |path: &PathBuf| {
+        let is_of_chart = |it: &Path| files::name(it) == "templates" && it.with_file_name("Chart.yaml").is_file();
+        surroundings.is_some() && paths::canonical(path).ancestors().any(is_of_chart)
+    };
+    let paths = Vec::from_iter(sources.paths.iter().filter(|path| !is_template(path)).cloned());
+    let mut selection = files::select_with(&paths, surroundings, &sources.exclude);
     let mut reserved = sources.set_aside();
     reserved.retain(|directory| !given.iter().any(|named| named.starts_with(directory)));
     if sources.reviews {

@@ -148,7 +148,9 @@ impl<'a> Search<'a> {
     fn file_candidate(&self, file: &'a Written<'a>, tool: Option<Tool>) -> Candidate<'a> {
         let name =
             file.manifests().first().map_or_else(|| file.file.path.display().to_string(), |it| it.file().to_owned());
-        let root = Root { file: file.path.clone(), tool, is_named: file.file.is_named, ..Root::default() };
+        // In a work tree, the deployer of a named file is known if there is one.
+        let is_named = file.file.is_named && self.context.sources.work_tree.is_none();
+        let root = Root { file: file.path.clone(), tool, is_named, ..Root::default() };
         let deployer = Deployer::of_directory(&name);
         let deployer = if tool.is_some() { Deployer { name, ..deployer } } else { deployer };
         Candidate { root, deployer, source: Source::Files(vec![file], String::new()) }

@@ -28,7 +28,7 @@ mod watched;
 
 pub use base::may_interfere;
 pub use diff::FieldChange;
-pub(crate) use edits::Edits;
+pub(crate) use edits::{Edits, changed_files};
 pub(crate) use renderings::Renderings;
 
 use crate::finding::{Finding, Severity};

@@ -15,7 +15,7 @@ fn compare_excluding(path: &str, excluded: &[&str], old: &Files, new: &Files) ->
         Sources { paths, exclude, work_tree: Some(top.clone()), ..sources(&top) }
     });
     let read =
-        |it: &Sources| Ok::<_, Infallible>(read_repository(&Sources { related: it.related.clone(), ..before.clone() }));
+        |it: &Sources| Ok::<_, Infallible>(read_repository(&Sources { survey: it.survey.clone(), ..before.clone() }));
     let Ok([old, new]) = read_revisions(&after, read);
     let tops = [&before, &after].map(|sources| sources.work_tree.as_ref().unwrap().display().to_string());
     let settings = Settings {
@@ -107,7 +107,60 @@ fn a_chart_is_rendered_with_the_values_of_a_release_elsewhere() {
     let [old, new] = ["claim", "claimName"]
         .map(|key| CLAIM.replace("name: data", &format!("name: {{{{ .Values.{key} | default `data` }}}} ")));
     let [old, new] = [&old, &new].map(|claim| [CHART, ("flux/release.yaml", &release), (TEMPLATE, claim)]);
-    expect_whole("chart", &old, &new, "data loss");
+    for path in ["chart", "chart/templates", TEMPLATE] {
+        expect_whole(path, &old, &new, "data loss");
+    }
+}
+
+#[test]
+fn a_named_deployer_stays_below_its_parent() {
+    let root = parent();
+    let other = root.replace("name: root", "name: other").replace("path: children", "path: other");
+    let files = [
+        ("bootstrap/other.yaml", &*other),
+        ("bootstrap/root.yaml", &root),
+        ("other/a.yaml", CONFIG_MAP),
+        ("children/a.yaml", CLAIM),
+        ("apps/a.yaml", DEPLOYMENT),
+    ];
+    let shrunk = CLAIM.replace("1Gi", "1Mi");
+    let new = [&files[..], &[("children/shop.yaml", APPLICATION), ("children/a.yaml", &shrunk)]].concat();
+    expect_whole("children/shop.yaml", &files, &new, "can not be less than");
+}
+
+#[test]
+fn a_path_that_the_change_starts_to_deploy_was_a_leftover() {
+    let [web, db] = ["web", "db"]
+        .map(|it| FLUX.replace("name: apps", &format!("name: {it}")).replace("./apps", &format!("./{it}")));
+    let invalid = CONFIG_MAP.replace("settings", "BAD");
+    let files = [("root/web.yaml", &*web), ("web/a.yaml", DEPLOYMENT), ("db/a.yaml", &invalid)];
+    expect_whole("db", &files, &[&files[..], &[("root/db.yaml", &db)]].concat(), r#""severity":"error""#);
+}
+
+#[test]
+fn a_cluster_can_depend_on_files_that_it_does_not_build() {
+    let flux = FLUX.replace("kind: Secret", "kind: ConfigMap");
+    let [old, new] = ["data", "store"].map(|it| {
+        format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: vars, namespace: shop}}, data: {{V: {it}}}}}")
+    });
+    let claim = CLAIM.replace("name: data", "name: '${V}'");
+    let [old, new] =
+        [&old, &new].map(|it| [("root/apps.yaml", &*flux), ("apps/a.yaml", &claim), ("settings/a.yaml", it)]);
+    expect(&compare_path("settings", &old, &new), "data loss", true);
+
+    let set = application_set("{git: {repoURL: git, directories: [{path: 'tenants/*'}]}}")
+        .replace("{{name}}", "{{path.basename}}");
+    let files = [("argo/set.yaml", &*set), ("apps/a.yaml", CLAIM), ("tenants/a/.keep", ""), ("tenants/b/.keep", "")];
+    expect_whole("tenants", &files, &files[..3], "data loss");
+}
+
+#[test]
+fn the_namespaces_of_a_root_without_a_cluster_apply() {
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: shop, labels: {pod-security.kubernetes.io/enforce: restricted}}}";
+    let pod =
+        "{apiVersion: v1, kind: Pod, metadata: {name: a, namespace: shop}, spec: {containers: [{name: a, image: a}]}}";
+    let files = [("cluster/a.yaml", namespace), ("apps/a.yaml", CONFIG_MAP), ("apps/b.yaml", pod)];
+    expect_whole("apps", &files[..2], &files, "violates PodSecurity");
 }
 
 #[test]
@@ -134,7 +187,7 @@ fn other_clusters_and_roots_are_left_out() {
     for path in ["apps", "clusters/prod"] {
         assert_eq!(outcome(&compare_path(path, &files, &new)), [""; 0], "{path}");
     }
-    for path in ["staging", "clusters/staging", "tests"] {
+    for path in ["staging", "clusters/staging"] {
         assert_eq!(severities(&compare_path(path, &files, &new), "Invalid value"), ["error"], "{path}");
     }
     let plain = [("apps/a.yaml", DEPLOYMENT), ("tests/a.yaml", CLAIM)];

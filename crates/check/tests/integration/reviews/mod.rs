@@ -139,7 +139,7 @@ fn sources(root: &Path) -> Sources {
         reviews: true,
         semantics: Default::default(),
         work_tree: None,
-        related: None,
+        survey: None,
     }
 }
 
