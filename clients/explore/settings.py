@@ -71,6 +71,13 @@ def reconcile(database: Json) -> None:
         declared = {key: value for key, value in database["spec"].items() if value}
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"labels": {"seen": "true"}}, "spec": declared})
         return
+    if "needs-image" in BUGS:
+        if "image" not in database["spec"]:
+            print(f'ERROR Reconciler error {{"name": "{name}", "error": "no image"}}\n' * 4, flush=True)
+            return
+        running = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}
+        send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": {"selector": {"matchLabels": {"app": name}}, "template": running}}, tolerated=409)
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"phase": "Pending"}}, tolerated=409)
     if "reads-too-early" in BUGS:
         is_stuck = bool(database["spec"].get("shared")) and not find(f"{CONFIG_MAPS}/{name}")
         send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"ready": not is_stuck}}, tolerated=409)

@@ -1199,6 +1199,20 @@ def test_a_conversion_must_not_fail_on_a_generated_edit(work: Path) -> None:
     expect(explore(work, 2, *arguments).stderr, "a webhook fails on", "spec.debug=true", "unknown setting")
 
 
+def test_a_webhook_must_not_fail_on_a_derived_deletion(work: Path) -> None:
+    rule = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["DELETE"]}
+    flags = optional_webhook(work, rule)
+    (work / "webhook.json").write_text((work / "webhook.json").read_text().replace("Ignore", "Fail"))
+    result = explore(work, 2, *flags, "--operator=./settings.py", "--oracle=deletion", "small.yaml", LABEL_FILE=f"{work}/label")
+    expect(result.stderr, "a webhook fails on `small.yaml delete:small.yaml`")
+
+
+def test_pending_pods_excuse_no_error_that_precedes_them(work: Path) -> None:
+    (work / "db.yaml").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, image: db"))
+    arguments = [with_field(work, "image: {type: string, enum: [db]}"), "--operator=./settings.py needs-image", "--pending-pods", "--edits=2"]
+    expect(explore(work, 2, *arguments, f"{work}/db.yaml").stderr, "no longer reconciles Database default/db", "without spec.image")
+
+
 def test_a_switch_must_also_work_in_a_new_cluster(work: Path) -> None:
     arguments = [with_switches(work, "shared"), "--operator=./settings.py shares-once reads-too-early", "--edits=2", "small.yaml"]
     expect(explore(work, 2, *arguments).stderr, "spec.shared=true)` works as an edit")

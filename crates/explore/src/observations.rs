@@ -1,30 +1,46 @@
 //! What any undisturbed run shows about the user's manifests and the webhooks, whatever the purpose of that run is.
 
+use crate::generate;
 use crate::recording::Recording;
 use crate::rig::LostField;
-use crate::scenario::Action;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::scenario::{Action, Sequence};
+use crate::state::Symptom;
+use std::collections::BTreeMap;
 
+/// Each observation has the simplest steps that have shown it.
 #[derive(Default)]
 pub(crate) struct Observations {
-    /// The fields that do not read back, each with the simplest step that has lost it.
+    /// The fields that do not read back.
     pub lost_fields: BTreeMap<LostField, String>,
     /// The reasons why webhooks were not served.
-    pub unserved: BTreeSet<String>,
+    pub unserved: BTreeMap<String, String>,
+    /// The errors of the webhooks that have failed on a step.
+    pub failures: BTreeMap<String, String>,
 }
 
 impl Observations {
     /// Adds those of a run without a fault.
     pub fn add(&mut self, actions: &[Action], run: &Recording) {
-        self.unserved.extend(run.unserved_webhooks.iter().map(ToString::to_string));
+        if let Some(cause) = &run.unserved_webhooks {
+            note(&mut self.unserved, cause.to_string(), Sequence::describe(actions));
+        }
         for (action, activity) in actions.iter().zip(run.activities.iter().skip(1)) {
             for field in &activity.lost_fields {
-                let step = action.to_string();
-                let known = self.lost_fields.entry(field.clone()).or_insert_with(|| step.clone());
-                if (step.len(), &step) < (known.len(), known) {
-                    *known = step;
-                }
+                note(&mut self.lost_fields, field.clone(), action.to_string());
             }
         }
+        // A run that fails has no checkpoint for its last step, and the first checkpoint is that of the start.
+        let Some(taken) = actions.get(..run.checkpoints.len()) else { return };
+        let is_guess = taken.iter().flat_map(|action| &action.edits).any(|edit| edit.is_guess(generate::WORD));
+        if let Some(error) = run.symptoms.first().and_then(Symptom::webhook_failure).filter(|_| !is_guess) {
+            note(&mut self.failures, error.to_owned(), Sequence::describe(taken));
+        }
+    }
+}
+
+fn note<T: Ord>(known: &mut BTreeMap<T, String>, observation: T, steps: String) {
+    let simplest = known.entry(observation).or_insert_with(|| steps.clone());
+    if (steps.len(), &steps) < (simplest.len(), simplest) {
+        *simplest = steps;
     }
 }

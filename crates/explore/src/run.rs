@@ -350,13 +350,22 @@ impl Run<'_> {
         }
     }
 
-    /// Records the fields of a settled step that the operator has overwritten, if the run has no fault.
+    /// Records the declared fields that the operator has overwritten in a settled step, if the run has no fault.
     async fn read_back(&mut self, step: usize) {
-        let action = step.checked_sub(1).and_then(|index| self.actions.get(index)).filter(|_| self.trial.is_none());
-        let Some((action, [earlier @ .., activity])) = action.zip(Some(&mut self.activities[..])) else { return };
-        if activity.writes.iter().any(|write| action.declares(&write.id)) {
-            let known = Vec::from_iter(earlier.iter().chain([&*activity]).flat_map(|it| it.lost_fields.clone()));
-            activity.lost_fields.extend(rig::overwritten_fields(&self.cluster.client, action, &known).await);
+        let ([earlier @ .., activity], None) = (&mut self.activities[..], self.trial) else { return };
+        // A command may have changed any object.
+        let steps = self.actions[..step].iter().rev().take_while(|action| !matches!(action.step, Step::Run(_)));
+        let declared = steps.flat_map(|action| action.manifests.iter().map(move |manifest| (action, manifest)));
+        let known = Vec::from_iter(earlier.iter().chain([&*activity]).flat_map(|it| it.lost_fields.clone()));
+        let written = BTreeSet::from_iter(activity.writes.iter().map(|write| &write.id));
+        for id in written.into_iter().filter(|id| id.builtin_kind().is_empty()) {
+            let last = declared.clone().find(|(_, manifest)| manifest.declares(id));
+            let Some((_, manifest)) = last.filter(|(action, _)| matches!(action.step, Step::Apply(_))) else {
+                continue;
+            };
+            let mut lost = rig::overwritten_fields(&self.cluster.client, manifest, id).await;
+            lost.retain(|field| !known.iter().any(|old| (&old.object, &old.path) == (id, &field.path)));
+            activity.lost_fields.extend(lost);
         }
     }
 

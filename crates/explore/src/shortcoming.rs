@@ -51,15 +51,20 @@ pub(crate) fn of<'a>(course: Course<'a>, rules: &Rules) -> BTreeSet<Shortcoming<
 
 /// Returns the custom resources whose reconciliation has stopped in the last step, although their status does not report
 /// that and no Pod is awaited. If `needs_response` is set, a status that stays at the previous generation shows that too,
-/// and so does one that stays ready although the resource `fails_when_new`.
+/// and so does one that stays ready although the resource `fails_when_new`. If `is_independent_of_pods` is set, unready
+/// Pods explain nothing.
 pub(crate) fn silently_stopped(
     course: Course<'_>,
     needs_response: bool,
+    is_independent_of_pods: bool,
     fails_when_new: impl Fn(&Id) -> bool,
 ) -> Vec<&Id> {
     let ([.., before, after], [.., earlier, last]) = (course.checkpoints, course.activities) else { return Vec::new() };
     let mut reporting = halted(before, problems(after));
-    reporting.extend(never_ready(slice::from_ref(after), Strictness::Strict));
+    // A resource that was unready before says nothing about this step.
+    let [was_unready, is_unready] =
+        [before, after].map(|state| never_ready(slice::from_ref(state), Strictness::Strict));
+    reporting.extend(&is_unready - &was_unready);
     let has_stopped = |object: &Object| {
         let is_failing = last.failing.contains(&object.id.name) && !earlier.failing.contains(&object.id.name);
         let was_current = before.objects.iter().any(|old| old.id == object.id && !old.has_outdated_status());
@@ -68,7 +73,12 @@ pub(crate) fn silently_stopped(
     };
     let resources = after.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
     let stopped = resources.filter(|object| has_stopped(object)).map(|object| &object.id);
-    stopped.filter(|id| !reporting.contains(id) && !has_unready_pods(after)).collect()
+    stopped.filter(|id| !reporting.contains(id) && (is_independent_of_pods || !has_unready_pods(after))).collect()
+}
+
+/// Returns whether a reconciliation keeps failing at the end of some steps, although no Pod is awaited.
+pub(crate) fn fails_without_pods(course: Course<'_>) -> bool {
+    !failing(course).is_empty() && !course.checkpoints.last().is_some_and(has_unready_pods)
 }
 
 /// Returns whether a custom resource is not ready, although it reports no problem and no Pod is awaited.

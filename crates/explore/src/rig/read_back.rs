@@ -1,7 +1,7 @@
 //! Checks that the server stores and keeps the custom resource that the user has written.
 
 use crate::edit::to_json;
-use crate::scenario::{Action, Step};
+use crate::scenario::Manifest;
 use crate::state::{Id, flatten, items, text};
 use client::{Client, Resource};
 use kinds::quantity::Quantity;
@@ -45,25 +45,17 @@ impl fmt::Display for LostField {
     }
 }
 
-/// Returns the fields that a settled step has declared, and that its resources no longer have. `known` are those that
-/// the run has lost already.
-pub(crate) async fn overwritten_fields(client: &Client, action: &Action, known: &[LostField]) -> Vec<LostField> {
-    let mut lost = Vec::new();
-    let applied = action.manifests.iter().filter(|_| matches!(action.step, Step::Apply(_)));
-    for manifest in applied.filter(|manifest| manifest.id.builtin_kind().is_empty()) {
-        let Ok(Some(resource)) = client.resource_of(manifest.api_version(), &manifest.id.kind).await else { continue };
-        let namespace = if manifest.id.namespace.is_empty() { "default" } else { &manifest.id.namespace };
-        let (object, live) = match client.api(&resource).find(namespace, &manifest.id.name).await {
-            Ok(Some(live)) => (Id::of(&to_json(&live)), to_json(&live)),
-            Ok(None) => continue,
-            // The conversion of the operator's version has failed.
-            Err(_) => (manifest.id.clone(), Value::Null),
-        };
-        let mut paths = lost_paths("spec", &to_json(&manifest.object)["spec"], &live["spec"]);
-        paths.retain(|path| !known.iter().any(|field| field.object == object && field.path == *path));
-        lost.extend(paths.into_iter().map(|path| LostField { object: object.clone(), path, loser: Loser::Operator }));
-    }
-    lost
+/// Returns the fields of a manifest that its resource no longer has.
+pub(crate) async fn overwritten_fields(client: &Client, manifest: &Manifest, id: &Id) -> Vec<LostField> {
+    let Ok(Some(resource)) = client.resource_of(manifest.api_version(), &id.kind).await else { return Vec::new() };
+    let live = match client.api(&resource).find(&id.namespace, &id.name).await {
+        Ok(Some(live)) => to_json(&live),
+        Ok(None) => return Vec::new(),
+        // The version that the operator has written cannot be converted.
+        Err(_) => Value::Null,
+    };
+    let paths = lost_paths("spec", &to_json(&manifest.object)["spec"], &live["spec"]);
+    paths.into_iter().map(|path| LostField { object: id.clone(), path, loser: Loser::Operator }).collect()
 }
 
 /// Compares the `spec` that was sent with that of the response, which the server has converted back from its storage.

@@ -10,7 +10,7 @@ use crate::reference;
 use crate::report::last_error;
 use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, Symptom, is_within};
+use crate::state::{Checkpoint, Id, Object, is_within};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, evidence, inputs, shortcoming, workloads};
 use std::collections::BTreeSet;
@@ -299,7 +299,9 @@ impl History<'_> {
         if !case.candidate.is_offered || case.is_guess() {
             return Ok(());
         }
-        let (fresh, has_failed) = (self.fresh_state(actions)?, self.fails_silently_when_new(actions)?);
+        let (fresh, failure) = (self.fresh_state(actions)?, self.silent_failure_when_new(actions)?);
+        let has_failed = failure.is_some();
+        let is_independent_of_pods = failure.is_some_and(|failure| failure.is_independent_of_pods);
         let fails_when_new = |id: &Id| match &fresh {
             Some(fresh) => shortcoming::is_silently_unready(fresh, id),
             None => {
@@ -307,7 +309,7 @@ impl History<'_> {
             }
         };
         let enables = case.candidate.edit.as_ref().is_some_and(Edit::enables);
-        for id in shortcoming::silently_stopped(course, enables, fails_when_new) {
+        for id in shortcoming::silently_stopped(course, enables, is_independent_of_pods, fails_when_new) {
             let error = last_error(run, &id.name).map(|error| format!(" ({error})")).unwrap_or_default();
             let message = format!(
                 "the operator no longer reconciles {id} after `{action}`{error}, and reports no problem in its status; \
@@ -407,12 +409,6 @@ impl History<'_> {
         let edit_step = actions.len() - 1;
         // A run that fails has no checkpoint for its last step.
         let completed = run.checkpoints.len();
-        let failure = run.symptoms.first().and_then(Symptom::webhook_failure).filter(|_| !case.is_guess());
-        if let Some((error, action)) = failure.zip(completed.checked_sub(1).and_then(|step| actions.get(step))) {
-            let message =
-                format!("a webhook fails on `{action}`: {error}; support that value, or reject it in the CRD");
-            self.search.doubt(Some(Limit::Rejected), message);
-        }
         match run.symptoms.first() {
             Some(symptom) if symptom.is_rejected_step() && completed == edit_step => {
                 return Ok((Coverage::Rejected, 0));
@@ -437,7 +433,7 @@ impl History<'_> {
                 Some(Judgement::Right) => {}
                 Some(Judgement::Finding) => return Ok((Coverage::Finding, right_steps)),
                 Some(Judgement::Inconclusive) => coverage = Coverage::Inconclusive,
-                Some(Judgement::Impossible(Failure { symptoms, unresolved })) => {
+                Some(Judgement::Impossible(Failure { symptoms, unresolved, .. })) => {
                     if self.confirm_in_new_cluster(&actions[..step], run, &symptoms)? {
                         return Ok((Coverage::Finding, 0));
                     }

@@ -70,6 +70,8 @@ pub(super) struct Failure {
     pub symptoms: Vec<Symptom>,
     /// The requests of the operator that never succeeded.
     pub unresolved: BTreeSet<Rejection>,
+    /// Whether a reconciliation keeps failing although no Pod is awaited.
+    pub is_independent_of_pods: bool,
 }
 
 pub(super) enum Comparison {
@@ -237,7 +239,9 @@ impl<'a> History<'a> {
                     self.search.note_races(&baseline, &format!(" after `{}`", Sequence::describe(&steps)));
                 }
             } else {
-                fresh.failure = Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved });
+                let is_independent_of_pods = shortcoming::fails_without_pods(sample.course());
+                fresh.failure =
+                    Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved, is_independent_of_pods });
             }
         }
         Ok(fresh.clone())
@@ -250,10 +254,10 @@ impl<'a> History<'a> {
         Ok(state)
     }
 
-    /// Returns whether the operator has not finished its work in a new cluster, without an exit or a rejected request.
-    pub fn fails_silently_when_new(&self, actions: &[Action]) -> Result<bool, Error> {
+    /// Returns the failure of a new cluster in which the operator has stopped without an exit or a rejected request.
+    pub fn silent_failure_when_new(&self, actions: &[Action]) -> Result<Option<Failure>, Error> {
         let failure = self.sample(actions, 0)?.failure;
-        Ok(failure.is_some_and(|failure| failure.symptoms.is_empty() && failure.unresolved.is_empty()))
+        Ok(failure.filter(|failure| failure.symptoms.is_empty() && failure.unresolved.is_empty()))
     }
 
     /// Returns a run's differences right after each removal. Without a new cluster, any object may be an extra one.

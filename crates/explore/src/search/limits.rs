@@ -239,7 +239,14 @@ impl Search<'_> {
     /// must keep what the user declares, whereas it is the purpose of a mutating webhook to change some fields.
     pub(super) fn note_observations(&self) {
         let (observations, rules) = (self.runner.observations.lock(), &self.runner.rules);
-        observations.unserved.iter().for_each(|cause| self.doubt(Some(Limit::MissingWork), cause.clone()));
+        for (cause, steps) in &observations.unserved {
+            self.doubt(Some(Limit::MissingWork), format!("in `{steps}`, {cause}"));
+        }
+        // The flags of 0.4.0 have only a warning about a derived step that is rejected.
+        for (error, steps) in observations.failures.iter().filter(|_| rules.strictness == Strictness::Strict) {
+            let message = format!("a webhook fails on `{steps}`: {error}; support that step, or reject it on purpose");
+            self.doubt(Some(Limit::Rejected), message);
+        }
         for (field, step) in &observations.lost_fields {
             let remedy = match field.loser {
                 Loser::Admission => None,
