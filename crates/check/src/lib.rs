@@ -56,11 +56,11 @@ pub mod internal {
     pub use crate::inventory::{Inventory, Listing};
     pub use crate::parallel::STACK;
     pub use crate::repository::{
-        Chart, SAVED_HEADER, Sources, Survey, is_variable_name, read as read_repository, read_current, read_previous,
+        Chart, SAVED_HEADER, Sources, is_variable_name, read as read_repository, read_current, read_previous,
         read_revisions,
     };
     pub use crate::repository::{PullError, PullOptions, Pulled, RemoteChart, pull};
-    pub use crate::review::{Action, Change, FieldChange, may_interfere};
+    pub use crate::review::{Action, Change, FieldChange, may_interfere, unreported_manifests};
     pub use crate::settings::{FieldValidation, Network, Settings};
     pub use crate::summary::{advice, summarize};
     pub use crate::validate::run;

@@ -35,12 +35,12 @@ pub(crate) use turn::Stage;
 use crate::coverage::Coverage;
 use crate::finding::Finding;
 use crate::input::origin::Origin;
-use crate::input::{HelmOutput, Input, Manifest, files, is_namespaced, type_of};
+use crate::input::{HelmOutput, Input, Manifest, is_namespaced, type_of};
 use crate::secrets::Secrets;
 use object::Value;
 use object::internal::version::Version;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 /// The objects of a repository, with their deployers.
@@ -104,13 +104,6 @@ pub struct Listing<'a> {
 }
 
 impl Inventory {
-    /// Returns the possible manifests of a reviewed work tree that are neither checked nor read by a build, relative to
-    /// its top.
-    pub fn unchecked_manifests(&self) -> impl Iterator<Item = &Path> {
-        let unchecked = self.files.iter().filter(|(_, file)| !file.is_checked && !file.is_read);
-        unchecked.map(|(path, _)| path.as_path()).filter(|path| files::may_be_manifest(path))
-    }
-
     /// Returns the findings of reading and building the objects, without the values of Secrets.
     pub fn findings(&self) -> Vec<Finding> {
         let mut findings = self.input.findings.clone();

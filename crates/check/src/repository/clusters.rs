@@ -202,7 +202,7 @@ pub(super) fn assemble(
     Built { build: all, deployers: listed, failures, read }
 }
 
-/// Returns the site and the doubt of each root that the check covers, by its node.
+/// Returns the site and the doubt of each root, by its node. Those in an unused path count as named.
 fn place(
     context: &Context<'_>,
     files: &[Written],
@@ -217,9 +217,7 @@ fn place(
     };
     let named = Vec::from_iter(roots.iter().map(is_named));
     roots.iter_mut().zip(named).for_each(|(root, is_named)| root.is_named |= is_named);
-    let mut placements = Trees::new(context, &roots, nodes).placements(files, hidden);
-    placements.retain(|root, _| !context.is_unrelated(&nodes[*root].file));
-    placements
+    Trees::new(context, &roots, nodes).placements(files, hidden)
 }
 
 /// Returns the positions of the deployers whose builds fail, although another parent applies the same document to the

@@ -42,7 +42,7 @@ pub(crate) mod wildcard;
 mod work_tree;
 
 pub use definitions::SAVED_HEADER;
-pub use focus::{Survey, read_revisions};
+pub use focus::read_revisions;
 pub use helm::RemoteChart;
 pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
@@ -112,8 +112,8 @@ pub struct Sources {
     pub semantics: runtime::internal::Semantics,
     /// The canonical top of the work tree, if all of its files are read and not only those in `paths`.
     pub work_tree: Option<PathBuf>,
-    /// Decides which roots of that work tree are reviewed. Without it, all of them are.
-    pub survey: Option<Survey>,
+    /// The parts of `paths` whose leftovers count as deployed, relative to that top.
+    pub unused: Vec<PathBuf>,
 }
 
 impl Sources {
@@ -268,9 +268,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         removed = interim::build_removed(&context, &Vec::from_iter(files), &deployers);
     }
     let mut input = Input { findings: selection.findings, ..Input::default() };
-    input.findings.retain(|finding| !context.is_unrelated(finding.file.as_ref()));
-    let is_left = |file: &File| !build.covers(file) && !context.is_unrelated(&file.path);
-    for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| is_left(file)) {
+    for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
         if let Ok(manifests) = &mut parsed {
             prepare_file(&context, manifests);
             locate_root(&context, file, manifests);
@@ -475,7 +473,6 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
     let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some() || flux::syncs(context, it);
     if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
-        build.drop_unrelated(context);
         return Built { build, ..Built::default() };
     }
     if !context.sources.build {
@@ -489,7 +486,6 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
         {
             helm::Owner::new(manifest, "").skip(Gap::NotBuilt, "", "--no-build is set", &mut build);
         }
-        build.drop_unrelated(context);
         return Built { build, ..Built::default() };
     }
     let name = |path: &PathBuf| path.display().to_string();

@@ -89,7 +89,6 @@ pub(super) fn follow<'a>(
     search.rest.covered.extend(clusters::covered(&roots, &search.deployments.nodes));
     search.skip_unused(&components, &patches, &charts);
     roots.extend(search.read_remaining(&loose, &roots));
-    search.rest.drop_unrelated(context);
     clusters::assemble(context, files, roots, search.deployments, search.rest)
 }
 

@@ -212,7 +212,7 @@ pub(super) fn shares_objects(site: &Site, other: &Site) -> bool {
 }
 
 /// Returns the files that are added, changed or deleted, with their previous and their current state.
-pub(crate) fn changed_files([before, after]: [&Snapshot; 2]) -> Vec<(&Path, Vec<&FileState>)> {
+pub(super) fn changed_files([before, after]: [&Snapshot; 2]) -> Vec<(&Path, Vec<&FileState>)> {
     let paths: BTreeSet<_> = before.keys().chain(after.keys()).collect();
     let states = paths.into_iter().map(|path| (path.as_path(), [before.get(path), after.get(path)]));
     let changed = states.filter(|(_, states)| match states {

@@ -22,14 +22,17 @@ mod rendered;
 mod renderings;
 mod settings;
 mod uncompared;
+mod unrelated;
 mod volumes;
 mod waits;
 mod watched;
 
 pub use base::may_interfere;
 pub use diff::FieldChange;
-pub(crate) use edits::{Edits, changed_files};
+pub(crate) use edits::Edits;
 pub(crate) use renderings::Renderings;
+pub(crate) use unrelated::Unrelated;
+pub use unrelated::unreported_manifests;
 
 use crate::finding::{Finding, Severity};
 use crate::input::Manifest;

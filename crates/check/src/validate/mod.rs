@@ -17,7 +17,7 @@ use crate::inventory::{
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::review::{self, Change, Edits, Effects, Renderings, Review, UpdateResult};
+use crate::review::{self, Change, Edits, Effects, Renderings, Review, Unrelated, UpdateResult};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::secrets::Secrets;
@@ -61,6 +61,7 @@ pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> R
         settings: &settings,
         sources: Sources::default(),
         work_trees: None,
+        unrelated: Unrelated::default(),
     };
     Ok(check.run(version::selected(), &pipeline::diagnose)?.outcome)
 }
@@ -111,6 +112,7 @@ pub(crate) struct Check<'a> {
     sources: Sources,
     /// The temporary copy with the previous revision, and the work tree that it stands for.
     work_trees: Option<(&'a Path, &'a Path)>,
+    unrelated: Unrelated<'a>,
 }
 
 /// The responses of all servers.
@@ -153,6 +155,7 @@ impl<'a> Check<'a> {
             settings,
             sources: Sources::read(&settings.schemas),
             work_trees: previous.and_then(|previous| previous.work_tree.as_deref()).zip(current.work_tree.as_deref()),
+            unrelated: previous.map(|previous| Unrelated::new([previous, current])).unwrap_or_default(),
         }
     }
 
@@ -242,6 +245,7 @@ impl<'a> Check<'a> {
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(entries, judged, settings.reviews.then_some(&old_keys)));
+        self.unrelated.remove(&mut findings, &mut effects.changes);
         self.relocate(&mut findings, &mut effects.changes);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {

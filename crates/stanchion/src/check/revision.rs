@@ -1,6 +1,6 @@
 //! Reads a repository as it was at a Git revision.
 
-use ::check::internal::{Configuration, Inventory, Sources, may_interfere};
+use ::check::internal::{Configuration, Inventory, Sources, may_interfere, unreported_manifests};
 use object::{Value, yaml};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -95,7 +95,9 @@ impl Revision {
         let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
         let reason = "the change removes or renames this path, which can delete data; check a directory that both revisions have";
         found.extend(
-            self.former_paths(previous, paths).iter().map(|path| (path.display().to_string(), reason.to_owned())),
+            self.former_paths(&unreported_manifests(previous, current), paths)
+                .iter()
+                .map(|path| (path.display().to_string(), reason.to_owned())),
         );
         let arguments = ["diff", "-z", "--name-only", "--no-renames", &self.commit, &self.named.1, "--"];
         let later = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
@@ -129,7 +131,7 @@ impl Revision {
 
     /// Returns the removed paths with manifests that the same command may have named before the change. A new path can be
     /// any of them under another name, and a pattern such as `apps/*` names only those that remain.
-    fn former_paths<'a>(&self, previous: &'a Inventory, paths: &[PathBuf]) -> BTreeSet<&'a Path> {
+    fn former_paths<'a>(&self, unreported: &[&'a Path], paths: &[PathBuf]) -> BTreeSet<&'a Path> {
         let checked = Vec::from_iter(paths.iter().flat_map(|path| path.canonicalize()));
         let has_new =
             checked.iter().flat_map(|path| path.strip_prefix(&self.top)).any(|path| !self.copy.join(path).exists());
@@ -144,7 +146,7 @@ impl Revision {
             alike.peek().is_some() && alike.all(|sibling| checked.iter().any(|path| path.starts_with(&sibling)))
         };
         let outermost = |file: &'a Path| file.ancestors().take_while(|path| !self.top.join(path).exists()).last();
-        let mut removed = BTreeSet::from_iter(previous.unchecked_manifests().filter_map(outermost));
+        let mut removed = BTreeSet::from_iter(unreported.iter().copied().filter_map(outermost));
         removed.retain(|path| has_new || fits_pattern(path));
         removed
     }

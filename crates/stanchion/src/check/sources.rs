@@ -131,7 +131,7 @@ impl SourceArgs {
             reviews: settings.reviews,
             semantics: settings.semantics,
             work_tree: None,
-            survey: None,
+            unused: Vec::new(),
             timeout: Duration::from_secs(seconds.into()),
         }
     }

@@ -15,7 +15,7 @@ fn compare_excluding(path: &str, excluded: &[&str], old: &Files, new: &Files) ->
         Sources { paths, exclude, work_tree: Some(top.clone()), ..sources(&top) }
     });
     let read =
-        |it: &Sources| Ok::<_, Infallible>(read_repository(&Sources { survey: it.survey.clone(), ..before.clone() }));
+        |it: &Sources| Ok::<_, Infallible>(read_repository(&Sources { unused: it.unused.clone(), ..before.clone() }));
     let Ok([old, new]) = read_revisions(&after, read);
     let tops = [&before, &after].map(|sources| sources.work_tree.as_ref().unwrap().display().to_string());
     let settings = Settings {
@@ -161,6 +161,25 @@ fn the_namespaces_of_a_root_without_a_cluster_apply() {
         "{apiVersion: v1, kind: Pod, metadata: {name: a, namespace: shop}, spec: {containers: [{name: a, image: a}]}}";
     let files = [("cluster/a.yaml", namespace), ("apps/a.yaml", CONFIG_MAP), ("apps/b.yaml", pod)];
     expect_whole("apps", &files[..2], &files, "violates PodSecurity");
+}
+
+#[test]
+fn the_objects_of_other_roots_remain_known() {
+    let project = "{apiVersion: argoproj.io/v1alpha1, kind: AppProject, metadata: {name: main, namespace: argocd}, \
+        spec: {sourceRepos: ['*'], destinations: [{name: prod, namespace: default}]}}";
+    let files = [("argo/shop.yaml", APPLICATION), ("bootstrap/a.yaml", project), ("apps/a.yaml", DEPLOYMENT)];
+    let elsewhere = CONFIG_MAP.replace("settings", "settings, namespace: other");
+    expect_whole("apps", &files, &[&files[..], &[("apps/b.yaml", &elsewhere)]].concat(), "does not permit");
+
+    let relabelled = DEPLOYMENT.replace("app: web", "app: shop");
+    let [old, new] =
+        [("legacy/a.yaml", DEPLOYMENT), ("apps/a.yaml", &relabelled)].map(|it| [it, ("apps/b.yaml", CONFIG_MAP)]);
+    assert_eq!(severities(&compare_path("apps", &old, &new), "field is immutable"), ["error"]);
+
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {token: zx81kqpw77aa}}";
+    let leaking = DEPLOYMENT.replace("image: web", "image: zx81kqpw77aa");
+    let [old, new] = [&leaking, DEPLOYMENT].map(|it| [("secrets/a.yaml", secret), ("apps/a.yaml", it)]);
+    expect(&compare_path("apps", &old, &new), "zx81kqpw77aa", false);
 }
 
 #[test]

@@ -139,7 +139,7 @@ fn sources(root: &Path) -> Sources {
         reviews: true,
         semantics: Default::default(),
         work_tree: None,
-        survey: None,
+        unused: Vec::new(),
     }
 }
 

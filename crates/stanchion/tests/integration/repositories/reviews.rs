@@ -785,7 +785,10 @@ fn a_checked_path_cannot_be_renamed_or_removed_unnoticed() {
     let repository = Repository::new(&files);
     repository.commit();
     std::fs::rename(repository.root.path().join("apps/db"), repository.root.path().join("store")).unwrap();
-    for (arguments, code) in [("store", 1), ("apps/a apps/b", 1), ("apps/a", 0), ("--accept apps/db store", 0)] {
+    let accepted = "--accept apps/db --accept PersistentVolumeClaim/a/data store";
+    for (arguments, code) in
+        [("store", 1), ("apps/a apps/b", 1), ("apps/a", 0), ("--accept apps/db store", 1), (accepted, 0)]
+    {
         let mut check = repository.command(PROGRAM);
         let output = check.args(["check", "--strict", "--base", "HEAD"]).args(arguments.split(' ')).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");

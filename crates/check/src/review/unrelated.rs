@@ -1,0 +1,148 @@
+//! Narrows the report of a review to a part of the work tree.
+//!
+//! All objects are validated and compared, so the result for that part is the same as in a review of the whole.
+
+use super::Change;
+use super::edits::changed_files;
+use crate::finding::{Finding, Severity};
+use crate::input::{Manifest, files};
+use crate::inventory::{Deployer, Inventory, Scope, Tool};
+use crate::repository::fields::nodes;
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+
+/// The clusters and the files that have nothing to do with the user's paths, by their names in a report.
+#[derive(Default)]
+pub(crate) struct Unrelated<'a> {
+    sites: HashSet<&'a str>,
+    files: HashSet<&'a str>,
+    /// Those of the files that the change edits, or whose root it edits elsewhere.
+    edited: HashSet<&'a str>,
+}
+
+impl<'a> Unrelated<'a> {
+    pub fn new(revisions: [&'a Inventory; 2]) -> Self {
+        let focus = Vec::from_iter(revisions.iter().flat_map(|revision| &revision.focus));
+        if focus.is_empty() || revisions.iter().flat_map(|it| it.files.values()).all(|file| file.is_checked) {
+            return Unrelated::default();
+        }
+        let [previous, current] = revisions.map(deployers_of);
+        let roots = related_roots(revisions, &[&previous[..], &current].concat(), &focus);
+        let (mut related, mut others) = (Vec::new(), Vec::new());
+        for (revision, deployers) in revisions.into_iter().zip([previous, current]) {
+            // A named link can lead to other roots in the other revision.
+            let is_in = |paths: &[&PathBuf], file: &Path| paths.iter().any(|named| file.starts_with(named));
+            let own = Vec::from_iter(&revision.focus);
+            let is_foreign = |it: &Deployer| files_of_root(it).any(|file| is_in(&focus, file) && !is_in(&own, file));
+            for deployer in deployers {
+                let is_related = is_below(deployer, &roots) && (deployer.site.is_cluster || !is_foreign(deployer));
+                if is_related { related.push(deployer) } else { others.push(deployer) }
+            }
+        }
+
+        let sites = |deployers: &[&'a Deployer]| HashSet::from_iter(deployers.iter().map(|it| it.site.name.as_str()));
+        let changed = changed_files(revisions.map(|revision| &revision.files));
+        let changed: HashSet<&Path> = changed.into_iter().map(|(file, _)| file).collect();
+        let has_edit = |deployer: &&Deployer| {
+            let own: HashSet<&Path> = paths_of(deployer).collect();
+            changed.iter().any(|file| is_among(file, &own))
+        };
+        let edited_roots = others.iter().copied().filter(has_edit).flat_map(files_of_root).collect();
+        let of_edited = others.iter().copied().filter(|it| is_below(it, &edited_roots)).flat_map(paths_of).collect();
+        let of_related = related.iter().copied().flat_map(paths_of).collect();
+
+        let mut unrelated = Unrelated { sites: &sites(&others) - &sites(&related), ..Unrelated::default() };
+        for (path, file) in revisions.into_iter().flat_map(|revision| &revision.files) {
+            if !focus.iter().any(|named| path.starts_with(named)) && !is_among(path, &of_related) {
+                let name = file.name.trim_start_matches("./");
+                unrelated.files.insert(name);
+                unrelated.edited.extend((changed.contains(&**path) || is_among(path, &of_edited)).then_some(name));
+            }
+        }
+        unrelated
+    }
+
+    /// Removes the changes of these clusters, and the findings in these files that the user's paths cannot have caused.
+    pub fn remove(&self, findings: &mut Vec<Finding>, changes: &mut Vec<Change>) {
+        changes.retain(|change| !self.sites.contains(change.cluster.as_str()));
+        findings.retain(|finding| {
+            let file = finding.file.trim_start_matches("./");
+            // An object that nothing has edited can only have a new fault because of another root.
+            let is_side_effect = !finding.kind.is_empty() && !self.edited.contains(file);
+            let is_fault = matches!(finding.severity, Severity::Error | Severity::Warning);
+            !self.files.contains(file)
+                || is_fault && (is_side_effect || changes.iter().any(|change| change.object == file))
+        });
+    }
+}
+
+/// Returns the possible manifests of the previous revision that a review does not report, relative to its top.
+pub fn unreported_manifests<'a>(previous: &'a Inventory, current: &'a Inventory) -> Vec<&'a Path> {
+    let unrelated = Unrelated::new([previous, current]);
+    let found = previous.files.iter().filter(|(_, file)| unrelated.files.contains(file.name.trim_start_matches("./")));
+    found.map(|(path, _)| path.as_path()).filter(|path| files::may_be_manifest(path)).collect()
+}
+
+/// Returns each deployer once, including those of plain directories.
+fn deployers_of(revision: &Inventory) -> Vec<&Deployer> {
+    let of_objects = revision.input.manifests.iter().chain(&revision.skipped).flat_map(|it| &it.deployers);
+    let mut seen = HashSet::new();
+    let all = revision.deployers.iter().chain(of_objects).map(|deployer| &**deployer);
+    all.filter(|deployer| seen.insert(std::ptr::from_ref(*deployer))).collect()
+}
+
+fn manifests(revisions: [&Inventory; 2]) -> impl Iterator<Item = &Manifest> {
+    revisions.into_iter().flat_map(|revision| revision.input.manifests.iter().chain(&revision.skipped))
+}
+
+/// Returns the files of the roots that may read the paths in `focus`, and of the other roots of their clusters.
+fn related_roots<'a>(
+    revisions: [&'a Inventory; 2],
+    deployers: &[&'a Deployer],
+    focus: &[&PathBuf],
+) -> BTreeSet<&'a PathBuf> {
+    let overlaps = |path: &Path| focus.iter().any(|named| path.starts_with(named) || named.starts_with(path));
+    // A file that no cluster builds, such as a ConfigMap that is applied by hand, can be an input of any of them.
+    let is_of_cluster = |file: &Path| deployers.iter().any(|it| it.site.is_cluster && it.has_read(file));
+    let changed = changed_files(revisions.map(|revision| &revision.files));
+    let has_loose_input =
+        changed.iter().any(|(file, _)| overlaps(file) && files::may_be_manifest(file) && !is_of_cluster(file));
+    let may_read = |it: &&Deployer| {
+        // The generators of an ApplicationSet can match any path.
+        it.tool == Tool::ArgoSet && nodes(&it.object, |_, _| false).any(|(key, _)| key == "git")
+            || has_loose_input && it.site.is_cluster
+            || !it.opaque.is_empty() && !it.is_unused() && it.scope != Scope::Inputs
+            || paths_of(it).chain(it.paths.iter().map(PathBuf::as_path)).any(overlaps)
+    };
+    let controllers = manifests(revisions).filter(|manifest| {
+        manifest.scope.is_some_and(|scope| scope != Scope::Inputs) || manifest.inputs.iter().any(|it| overlaps(it))
+    });
+    let of_controllers = controllers.flat_map(|manifest| &manifest.deployers).map(|deployer| &**deployer);
+    let readers = deployers.iter().copied().filter(may_read).chain(of_controllers);
+    let mut roots = readers.flat_map(files_of_root).collect();
+
+    let sites = deployers.iter().filter(|deployer| is_below(deployer, &roots)).map(|deployer| &deployer.site);
+    let clusters: HashSet<_> = sites.filter(|site| site.is_cluster).collect();
+    let neighbours = deployers.iter().filter(|deployer| clusters.iter().any(|site| site.may_overlap(&deployer.site)));
+    roots.extend(neighbours.copied().flat_map(files_of_root));
+    roots
+}
+
+/// Returns the file of a deployer's root. A root whose objects are all unknown has only inputs.
+fn files_of_root(deployer: &Deployer) -> impl Iterator<Item = &PathBuf> {
+    let root = deployer.top();
+    root.root_file.iter().chain(root.inputs.iter().filter(|_| root.root_file.is_none()))
+}
+
+fn is_below(deployer: &Deployer, roots: &BTreeSet<&PathBuf>) -> bool {
+    files_of_root(deployer).any(|file| roots.contains(file))
+}
+
+/// Returns the files and the directories that a deployer is known to read.
+fn paths_of(deployer: &Deployer) -> impl Iterator<Item = &Path> {
+    deployer.root_file.iter().chain(&deployer.files).chain(&deployer.inputs).map(PathBuf::as_path)
+}
+
+fn is_among(file: &Path, paths: &HashSet<&Path>) -> bool {
+    file.ancestors().any(|path| paths.contains(path))
+}
