@@ -18,6 +18,8 @@ pub(crate) struct Unrelated<'a> {
     files: HashSet<&'a str>,
     /// Those of the files that the change edits, or whose root it edits elsewhere.
     edited: HashSet<&'a str>,
+    /// All other files. An unknown effect of one is listed under any cluster.
+    related_files: HashSet<&'a str>,
 }
 
 impl<'a> Unrelated<'a> {
@@ -53,8 +55,12 @@ impl<'a> Unrelated<'a> {
 
         let mut unrelated = Unrelated { sites: &sites(&others) - &sites(&related), ..Unrelated::default() };
         for (path, file) in revisions.into_iter().flat_map(|revision| &revision.files) {
-            if !focus.iter().any(|named| path.starts_with(named)) && !is_among(path, &of_related) {
-                let name = file.name.trim_start_matches("./");
+            let name = file.name.trim_start_matches("./");
+            // The rules of a source and an excluded deployer can apply to any path.
+            let is_global = files::name(path) == ".sourceignore" || !file.deployers.is_empty();
+            if is_global || focus.iter().any(|named| path.starts_with(named)) || is_among(path, &of_related) {
+                unrelated.related_files.insert(name);
+            } else {
                 unrelated.files.insert(name);
                 unrelated.edited.extend((changed.contains(&**path) || is_among(path, &of_edited)).then_some(name));
             }
@@ -64,7 +70,7 @@ impl<'a> Unrelated<'a> {
 
     /// Removes the changes of these clusters, and the findings in these files that the user's paths cannot have caused.
     pub fn remove(&self, findings: &mut Vec<Finding>, changes: &mut Vec<Change>) {
-        changes.retain(|change| !self.sites.contains(change.cluster.as_str()));
+        changes.retain(|it| !self.sites.contains(&*it.cluster) || self.related_files.contains(&*it.object));
         findings.retain(|finding| {
             let file = finding.file.trim_start_matches("./");
             // An object that nothing has edited can only have a new fault because of another root.

@@ -226,6 +226,13 @@ fn a_leftover_is_a_root_only_in_a_path_without_deployed_files() {
 }
 
 #[test]
+fn the_rules_of_a_source_concern_a_path_without_previous_objects() {
+    let files = [("other/a.yaml", CONFIG_MAP), (".sourceignore", "apps"), ("apps/a.yaml", CLAIM)];
+    let report = compare_path("apps", &files[..2], &[files[0], files[2]]);
+    assert_eq!(severities(&report, "each source that has it"), ["warning"], "{report}");
+}
+
+#[test]
 fn an_exclusion_does_not_hide_the_removal_of_a_deployer() {
     for path in ["apps", "."] {
         for (deployer, is_reported) in [(APPLICATION, true), (CONFIG_MAP, false)] {
