@@ -3,8 +3,10 @@
 //! The server would choose them at random, and could choose one that another manifest specifies.
 
 use crate::input::type_of;
+use crate::repository::fields::list;
 use object::Value;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 /// The node ports that no manifest specifies, and no stored Service has.
 #[derive(Default)]
@@ -46,6 +48,16 @@ impl Unused {
         }
         Some(service)
     }
+}
+
+/// Returns the node ports and the address that a Service requests, each after its field.
+pub(crate) fn allocations(service: &Value) -> impl Iterator<Item = (String, String)> {
+    let ports = list(service, &["spec", "ports"]).iter().enumerate().filter_map(|(index, port)| {
+        let number = port.get("nodePort").and_then(Value::as_int).filter(|number| *number != 0)?;
+        Some((format!("spec.ports[{index}].nodePort"), format!("the port {number}")))
+    });
+    let address = service.str_at(&["spec", "clusterIP"]).and_then(|text| text.parse::<IpAddr>().ok());
+    ports.chain(address.map(|address| ("spec.clusterIP".to_owned(), format!("the address {address}"))))
 }
 
 pub(crate) fn is_service(object: &Value) -> bool {

@@ -33,7 +33,7 @@ pub(crate) use site::{Site, UNKNOWN_CLUSTER, excludes_some};
 pub(crate) use turn::Stage;
 
 use crate::coverage::Coverage;
-use crate::finding::Finding;
+use crate::finding::{Diagnostic, Finding};
 use crate::input::origin::Origin;
 use crate::input::{HelmOutput, Input, Manifest, is_namespaced, type_of};
 use crate::secrets::Secrets;
@@ -147,6 +147,17 @@ impl Entry<'_> {
         manifest.has_generated_data
             && self.remains(false)
             && (is_meant_once || !deployer.deletes_hook(&manifest.value, Operation::Upgrade))
+    }
+
+    /// Returns a finding about the object in this site. The label of an object names only the first build that has it.
+    pub fn finding(&self, diagnostic: Diagnostic) -> Finding {
+        let mut finding = self.manifest.finding(diagnostic);
+        let is_first = self.manifest.deployers.first().is_none_or(|first| first.site == self.deployer.site);
+        let label = self.manifest.origin.label().filter(|_| !is_first).map(|label| format!(" ({label})"));
+        if let Some(message) = label.and_then(|label| finding.message.strip_suffix(&label)) {
+            finding.message = format!("{message} (when applied with {})", self.deployer.site.name);
+        }
+        finding
     }
 
     /// Returns whether its file is a root.

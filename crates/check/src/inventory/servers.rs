@@ -1,10 +1,12 @@
 //! Assigns the entries to servers.
 //!
 //! Each cluster has its own server. The roots without a cluster share one. A server stores only one object of a name, so
-//! deployers that disagree about a Namespace, a CRD or a previous version get further servers.
+//! deployers that disagree about a Namespace, a CRD or a previous version get further servers. So do roots that share a
+//! node port.
 
 use super::{Entry, Identity, Site, identity};
 use crate::input::{is_crd, type_of};
+use crate::node_ports::allocations;
 use crate::platform;
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -31,6 +33,8 @@ pub(crate) struct Planner<'a> {
     pub shared: Vec<usize>,
     /// The objects of the schema locations.
     pub supplied: HashSet<Identity<'a>>,
+    /// Whether a review leaves out a site, whose objects then do not take the place of the supplied ones.
+    pub is_unrelated: &'a (dyn Fn(&Site) -> bool + Sync),
     pub namespace: &'a str,
 }
 
@@ -44,13 +48,18 @@ struct Needs<'a> {
     /// Their copies of the objects of which different ones exist.
     copies: HashMap<Identity<'a>, usize>,
     previous: HashMap<Identity<'a>, Option<&'a Value>>,
+    /// Outside a cluster, the node ports and the addresses that their Services request in either revision.
+    allocations: HashSet<String>,
 }
 
 impl<'a> Planner<'a> {
     pub fn plan(&self) -> Vec<Server<'a>> {
         let mut clusters: BTreeMap<Option<&Site>, Members> = BTreeMap::new();
+        let overriding = self.shared.iter().filter(|position| self.is_overridden(**position));
+        let apart: HashSet<&Site> = overriding.map(|position| &self.entries[*position].deployer.site).collect();
         for (position, Entry { deployer, .. }) in self.entries.iter().enumerate() {
-            let deployers = clusters.entry(deployer.site.is_cluster.then_some(&deployer.site)).or_default();
+            let has_server = deployer.site.is_cluster || apart.contains(&deployer.site);
+            let deployers = clusters.entry(has_server.then_some(&deployer.site)).or_default();
             deployers.entry((&deployer.site.name, &deployer.name)).or_default().push(position);
         }
         // Even without objects, the schema locations are validated.
@@ -91,10 +100,15 @@ impl<'a> Planner<'a> {
             if has_previous {
                 needs.previous.extend(members.iter().map(|member| (self.identity(*member), self.previous[*member])));
             }
+            if has_previous && cluster.is_none() {
+                let versions = members.iter().flat_map(|it| self.previous[*it].into_iter().chain([self.value(*it)]));
+                needs.allocations.extend(versions.flat_map(allocations).map(|(_, allocated)| allocated));
+            }
             match groups.iter_mut().find(|group| self.agree(group, &needs)) {
                 Some(group) => {
                     group.members.extend(members);
                     group.previous.extend(needs.previous);
+                    group.allocations.extend(needs.allocations);
                 }
                 None => groups.push(Needs { members, ..needs }),
             }
@@ -127,7 +141,9 @@ impl<'a> Planner<'a> {
 
     fn rank(&self, position: usize, cluster: Option<&Site>) -> Option<Rank> {
         let (deployer, object) = (self.entries[position].deployer, self.value(position));
-        if cluster.is_none_or(|cluster| deployer.site == *cluster) {
+        if cluster != Some(&deployer.site) && self.is_overridden(position) {
+            None
+        } else if cluster.is_none_or(|cluster| deployer.site == *cluster) {
             Some(Rank::Own)
         } else if deployer.doubt.is_none() && cluster.is_some_and(|it| deployer.site.covers(it)) {
             Some(Rank::Inherited)
@@ -137,6 +153,11 @@ impl<'a> Planner<'a> {
             let is_schema = is_crd(object) || platform::is_definition(object);
             (is_schema && !self.supplied.contains(&self.identity(position))).then_some(Rank::Borrowed)
         }
+    }
+
+    /// Returns whether an entry applies only to its own site, because the others have a supplied object of that name.
+    fn is_overridden(&self, position: usize) -> bool {
+        (self.is_unrelated)(&self.entries[position].deployer.site) && self.supplied.contains(&self.identity(position))
     }
 
     /// Returns a deployer's own copy, or else the one with the most similar path.
@@ -161,7 +182,9 @@ impl<'a> Planner<'a> {
                 .is_none_or(|own| own == copy || has_same_effect(self.value(*own), self.value(*copy)))
         };
         let has_previous = |(identity, previous)| group.previous.get(identity).is_none_or(|own| own == previous);
-        needs.copies.iter().all(has_copy) && needs.previous.iter().all(has_previous)
+        needs.copies.iter().all(has_copy)
+            && needs.previous.iter().all(has_previous)
+            && needs.allocations.is_disjoint(&group.allocations)
     }
 
     fn value(&self, position: usize) -> &'a Value {

@@ -3,20 +3,8 @@
 use super::name;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::inventory::Entry;
-use crate::repository::fields::list;
-use object::Value;
+use crate::node_ports::allocations;
 use std::collections::HashMap;
-use std::net::IpAddr;
-
-/// Returns the node ports and the address that a Service requests, each after its field.
-fn allocations(service: &Value) -> impl Iterator<Item = (String, String)> {
-    let ports = list(service, &["spec", "ports"]).iter().enumerate().filter_map(|(index, port)| {
-        let number = port.get("nodePort").and_then(Value::as_int).filter(|number| *number != 0)?;
-        Some((format!("spec.ports[{index}].nodePort"), format!("the port {number}")))
-    });
-    let address = service.str_at(&["spec", "clusterIP"]).and_then(|text| text.parse::<IpAddr>().ok());
-    ports.chain(address.map(|address| ("spec.clusterIP".to_owned(), format!("the address {address}"))))
-}
 
 /// Returns a diagnostic for each node port and address that an earlier Service of the cluster has. The server would reject it.
 pub(super) fn conflicts(members: &[(usize, Entry)]) -> Vec<(usize, Diagnostic)> {

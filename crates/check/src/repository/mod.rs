@@ -430,6 +430,13 @@ fn select(context: &Context<'_>) -> (Selection, Vec<File>) {
     };
     let paths = Vec::from_iter(sources.paths.iter().filter(|path| !is_template(path)).cloned());
     let mut selection = files::select_with(&paths, surroundings, &sources.exclude);
+    if surroundings.is_some() {
+        // The order decides between equal candidates, and must be that of a review of the whole.
+        selection.files.sort_by_cached_key(|file| context.names.locate(&file.path));
+        for files in [&mut selection.kustomizations, &mut selection.charts] {
+            files.sort_by_cached_key(|file| context.names.locate(file));
+        }
+    }
     let mut reserved = sources.set_aside();
     reserved.retain(|directory| !given.iter().any(|named| named.starts_with(directory)));
     if sources.reviews {

@@ -352,7 +352,7 @@ impl<'a> Comparison<'a, '_> {
                 };
                 message.extend(deployer.doubt.map(|doubt| format!("; {}", doubt.reason())));
                 let severity = if is_accepted { Severity::Note } else { Severity::Warning };
-                let finding = manifest.finding(Diagnostic::new(severity, "", message));
+                let finding = entry.finding(Diagnostic::new(severity, "", message));
                 self.effects.warn(&site.name, manifest.qualified_name(), finding);
             }
             Some(Loss::Unknown) => self.report_uncompared(uncompared::of_controller(entry, site)),

@@ -160,6 +160,8 @@ pub(crate) struct Effects<'a> {
     pub orphaned: Vec<(&'a Site, Entry<'a>)>,
     /// The findings about each lost or uncompared object, by its cluster and its name.
     pub warnings: HashMap<(String, String), Vec<Finding>>,
+    /// The paths that could not be checked out for the comparison. They belong to no cluster.
+    pub paths: HashSet<String>,
 }
 
 impl Effects<'_> {
@@ -205,6 +207,7 @@ impl Effects<'_> {
     pub fn take_uncompared(&mut self, findings: &mut Vec<Finding>, settings: &Settings) {
         for finding in findings.extract_if(.., |finding| finding.message.starts_with(NOT_COMPARED)) {
             let (path, is_accepted) = (finding.file.clone(), finding.severity == Severity::Note);
+            self.paths.insert(path.clone());
             self.add_unknown(path.clone(), &path, finding, is_accepted, settings);
         }
     }

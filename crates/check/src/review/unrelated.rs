@@ -2,19 +2,21 @@
 //!
 //! All objects are validated and compared, so the result for that part is the same as in a review of the whole.
 
-use super::Change;
+use super::Effects;
 use super::edits::changed_files;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files};
-use crate::inventory::{Deployer, Inventory, Scope, Tool};
+use crate::inventory::{Deployer, Inventory, Scope, Site, Tool};
 use crate::repository::fields::nodes;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 /// The clusters and the files that have nothing to do with the user's paths, by their names in a report.
 #[derive(Default)]
 pub(crate) struct Unrelated<'a> {
     sites: HashSet<&'a str>,
+    /// Those of the sites in which the change edits a root.
+    edited_sites: HashSet<&'a str>,
     files: HashSet<&'a str>,
     /// Those of the files that the change edits, or whose root it edits elsewhere.
     edited: HashSet<&'a str>,
@@ -50,10 +52,15 @@ impl<'a> Unrelated<'a> {
             changed.iter().any(|file| is_among(file, &own))
         };
         let edited_roots = others.iter().copied().filter(has_edit).flat_map(files_of_root).collect();
-        let of_edited = others.iter().copied().filter(|it| is_below(it, &edited_roots)).flat_map(paths_of).collect();
+        let edited = Vec::from_iter(others.iter().copied().filter(|it| is_below(it, &edited_roots)));
+        let of_edited = edited.iter().copied().flat_map(paths_of).collect();
         let of_related = related.iter().copied().flat_map(paths_of).collect();
 
-        let mut unrelated = Unrelated { sites: &sites(&others) - &sites(&related), ..Unrelated::default() };
+        let mut unrelated = Unrelated {
+            sites: &sites(&others) - &sites(&related),
+            edited_sites: sites(&edited),
+            ..Unrelated::default()
+        };
         for (path, file) in revisions.into_iter().flat_map(|revision| &revision.files) {
             let name = file.name.trim_start_matches("./");
             // The rules of a source and an excluded deployer can apply to any path.
@@ -68,16 +75,41 @@ impl<'a> Unrelated<'a> {
         unrelated
     }
 
-    /// Removes the changes of these clusters, and the findings in these files that the user's paths cannot have caused.
-    pub fn remove(&self, findings: &mut Vec<Finding>, changes: &mut Vec<Change>) {
-        changes.retain(|it| !self.sites.contains(&*it.cluster) || self.related_files.contains(&*it.object));
+    pub fn has_site(&self, site: &Site) -> bool {
+        self.sites.contains(site.name.as_str())
+    }
+
+    pub fn has_file(&self, name: &str) -> bool {
+        self.files.contains(name.trim_start_matches("./"))
+    }
+
+    /// Removes the changes of these clusters with their warnings, and the other findings that the user's paths cannot have
+    /// caused. `manifests` are the objects to which the findings refer.
+    pub fn remove(&self, findings: &mut Vec<Finding>, effects: &mut Effects, manifests: &[Manifest]) {
+        let is_kept = |site: &str, object: &str| {
+            !self.sites.contains(site) || self.related_files.contains(object) || effects.paths.contains(object)
+        };
+        effects.changes.retain(|change| is_kept(&change.cluster, &change.object));
+        let mut of_changes: HashMap<_, bool> = HashMap::new();
+        for ((site, object), warnings) in &effects.warnings {
+            for warning in warnings {
+                *of_changes.entry((&*warning.file, &*warning.message)).or_default() |= is_kept(site, object);
+            }
+        }
         findings.retain(|finding| {
-            let file = finding.file.trim_start_matches("./");
+            if let Some(is_kept) = of_changes.get(&(&*finding.file, &*finding.message)) {
+                return *is_kept;
+            }
+            let (is_unrelated, is_edited) = match finding.manifest.and_then(|index| manifests.get(index)) {
+                Some(Manifest { deployers, .. }) => (
+                    deployers.iter().all(|it| self.has_site(&it.site)),
+                    deployers.iter().all(|it| self.edited_sites.contains(it.site.name.as_str())),
+                ),
+                None => (self.has_file(&finding.file), self.edited.contains(finding.file.trim_start_matches("./"))),
+            };
             // An object that nothing has edited can only have a new fault because of another root.
-            let is_side_effect = !finding.kind.is_empty() && !self.edited.contains(file);
             let is_fault = matches!(finding.severity, Severity::Error | Severity::Warning);
-            !self.files.contains(file)
-                || is_fault && (is_side_effect || changes.iter().any(|change| change.object == file))
+            !is_unrelated || is_fault && !finding.kind.is_empty() && !is_edited
         });
     }
 }
@@ -85,7 +117,7 @@ impl<'a> Unrelated<'a> {
 /// Returns the possible manifests of the previous revision that a review does not report, relative to its top.
 pub fn unreported_manifests<'a>(previous: &'a Inventory, current: &'a Inventory) -> Vec<&'a Path> {
     let unrelated = Unrelated::new([previous, current]);
-    let found = previous.files.iter().filter(|(_, file)| unrelated.files.contains(file.name.trim_start_matches("./")));
+    let found = previous.files.iter().filter(|(_, file)| unrelated.has_file(&file.name));
     found.map(|(path, _)| path.as_path()).filter(|path| files::may_be_manifest(path)).collect()
 }
 
@@ -101,7 +133,8 @@ fn manifests(revisions: [&Inventory; 2]) -> impl Iterator<Item = &Manifest> {
     revisions.into_iter().flat_map(|revision| revision.input.manifests.iter().chain(&revision.skipped))
 }
 
-/// Returns the files of the roots that may read the paths in `focus`, and of the other roots of their clusters.
+/// Returns the files of the roots that may read the paths in `focus` or take over their objects, and of the other roots
+/// of their clusters.
 fn related_roots<'a>(
     revisions: [&'a Inventory; 2],
     deployers: &[&'a Deployer],
@@ -126,12 +159,32 @@ fn related_roots<'a>(
     let of_controllers = controllers.flat_map(|manifest| &manifest.deployers).map(|deployer| &**deployer);
     let readers = deployers.iter().copied().filter(may_read).chain(of_controllers);
     let mut roots = readers.flat_map(files_of_root).collect();
+    add_neighbours(deployers, &mut roots);
+    roots.extend(heirs(revisions, &roots).into_iter().flat_map(files_of_root));
+    add_neighbours(deployers, &mut roots);
+    roots
+}
 
-    let sites = deployers.iter().filter(|deployer| is_below(deployer, &roots)).map(|deployer| &deployer.site);
+/// Returns the current deployers that gain an object which one of some roots loses. A move is listed at its destination.
+fn heirs<'a>(revisions: [&'a Inventory; 2], roots: &BTreeSet<&PathBuf>) -> Vec<&'a Deployer> {
+    let [previous, current] = revisions.map(|revision| {
+        let manifests = revision.input.manifests.iter().chain(&revision.skipped);
+        let entries = manifests.flat_map(|manifest| manifest.deployers.iter().map(move |it| (manifest, &**it)));
+        let keyed = entries.map(|(it, by)| ((&by.top().root_file, it.value.namespace(), (it.kind(), it.name())), by));
+        HashMap::<_, _>::from_iter(keyed)
+    });
+    let lost = previous.iter().filter(|(key, deployer)| !current.contains_key(key) && is_below(deployer, roots));
+    let lost: HashSet<_> = lost.map(|((.., name), _)| name).collect();
+    let gained = current.iter().filter(|(key, _)| lost.contains(&key.2) && !previous.contains_key(key));
+    gained.map(|(_, deployer)| *deployer).collect()
+}
+
+/// Adds the other roots of the same clusters.
+fn add_neighbours<'a>(deployers: &[&'a Deployer], roots: &mut BTreeSet<&'a PathBuf>) {
+    let sites = deployers.iter().filter(|deployer| is_below(deployer, roots)).map(|deployer| &deployer.site);
     let clusters: HashSet<_> = sites.filter(|site| site.is_cluster).collect();
     let neighbours = deployers.iter().filter(|deployer| clusters.iter().any(|site| site.may_overlap(&deployer.site)));
     roots.extend(neighbours.copied().flat_map(files_of_root));
-    roots
 }
 
 /// Returns the file of a deployer's root. A root whose objects are all unknown has only inputs.

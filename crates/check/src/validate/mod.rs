@@ -226,7 +226,7 @@ impl<'a> Check<'a> {
             let failures = [previous.failures, self.current.failures];
             baseline::merge_findings(&mut findings, &previous.input.findings, failures, &pairing, settings);
         }
-        findings.extend(effects.findings);
+        findings.append(&mut effects.findings);
         // A change can cause a finding about an object that it does not edit.
         let unused = settings.accepted.iter().filter(|accepted| {
             !effects.changes.iter().any(|change| review::names(accepted, &change.object, &change.cluster))
@@ -245,7 +245,7 @@ impl<'a> Check<'a> {
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(entries, judged, settings.reviews.then_some(&old_keys)));
-        self.unrelated.remove(&mut findings, &mut effects.changes);
+        self.unrelated.remove(&mut findings, &mut effects, &input.manifests);
         self.relocate(&mut findings, &mut effects.changes);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
@@ -331,6 +331,7 @@ impl<'a> Check<'a> {
             previous: &previous,
             shared: (0..entries.len()).filter(|position| affects_others(value(position))).collect(),
             supplied: supplied.iter().map(|object| inventory::identity(object, namespace)).collect(),
+            is_unrelated: &|site| self.unrelated.has_site(site),
             namespace,
         };
         // A previous custom resource cannot be stored without its CRD, even if that has been removed.

@@ -183,6 +183,47 @@ fn the_objects_of_other_roots_remain_known() {
 }
 
 #[test]
+fn an_object_that_leaves_the_paths_is_reviewed_at_its_destination() {
+    let relabelled = DEPLOYMENT.replace("app: web", "app: shop");
+    for (before, after, expected) in [(CLAIM, CLAIM, "data loss"), (DEPLOYMENT, &relabelled, "field is immutable")] {
+        let [old, new] =
+            [("apps/a.yaml", before), ("archive/a.yaml", after)].map(|it| [it, ("apps/b.yaml", CONFIG_MAP)]);
+        expect_whole("apps", &old, &new, expected);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_findings_about_a_shared_base_belong_to_their_cluster() {
+    let [prod, stage] = ["prod", "stage"].map(|name| FLUX.replace("./apps", &format!("./{name}")));
+    let files = [
+        ("clusters/prod/apps.yaml", &*prod),
+        ("clusters/stage/apps.yaml", &stage),
+        ("base/kustomization.yaml", "resources: [a.yaml]"),
+        ("base/a.yaml", CLAIM),
+        ("prod/kustomization.yaml", "resources: [../base]"),
+        ("stage/kustomization.yaml", "resources: [../base]"),
+    ];
+    let new = [&files[..], &[("stage/kustomization.yaml", "{resources: [../base], namePrefix: A}")]].concat();
+    assert_eq!(outcome(&compare_path("clusters/prod", &files, &new)), [""; 0]);
+    expect_whole("clusters/stage", &files, &new, "data loss");
+    expect(&compare_path("clusters/stage", &files, &new), "clusters/prod", false);
+}
+
+#[test]
+fn two_plain_directories_can_have_the_same_node_port() {
+    let service = |name: &str, port: u16| {
+        let spec = format!("{{type: NodePort, ports: [{{port: 80, nodePort: {port}}}]}}");
+        format!("{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {spec}}}")
+    };
+    let [first, second] = [service("a", 30001), service("b", 30001)];
+    for (file, expected) in [("prod/b.yaml", false), ("stage/b.yaml", true)] {
+        let files = [("stage/a.yaml", &*first), ("prod/a.yaml", CONFIG_MAP), (file, &second)];
+        expect(&compare_path("", &files[..2], &files), "already allocated", expected);
+    }
+}
+
+#[test]
 fn a_plugin_elsewhere_may_read_the_paths() {
     let plugin = APPLICATION.replace("path: apps", "path: other, plugin: {name: any}");
     let files = [("argo/shop.yaml", &*plugin), ("other/input.txt", "a"), ("apps/input.txt", "a")];

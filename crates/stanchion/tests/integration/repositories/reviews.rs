@@ -831,3 +831,42 @@ fn a_branch_is_behind_only_if_both_sides_change_an_input() {
         assert!(!text.contains("no change is named"), "{text}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_branch_is_not_behind_because_of_an_unrelated_root() {
+    let list = "resources: [a.yaml]";
+    let repository = Repository::new(&[
+        ("own/kustomization.yaml", list),
+        ("own/a.yaml", &config_map("a")),
+        ("other/kustomization.yaml", list),
+        ("other/a.yaml", &config_map("b")),
+    ]);
+    repository.commit();
+    repository.write("other/a.yaml", &config_map("c"));
+    repository.commit();
+    repository.git(&["branch later", "checkout -q --detach HEAD~"]);
+    repository.write("own/a.yaml", &config_map("d"));
+    repository.expect("--strict --base later own", 0, &["own: ", "delete ConfigMap/a/a", "add ConfigMap/a/d"]);
+}
+
+#[test]
+#[ignore = "needs git"]
+fn the_crd_of_an_unrelated_root_yields_to_the_schemas() {
+    let crd = |maximum: u8| {
+        format!(
+            "{{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {{name: gs.x.io}},
+  spec: {{group: x.io, scope: Namespaced, names: {{plural: gs, kind: G}}, versions: [{{name: v1, served: true, storage: true,
+  schema: {{openAPIV3Schema: {{type: object, properties: {{size: {{type: integer, maximum: {maximum}}}}}}}}}}}]}}}}"
+        )
+    };
+    for (supplied, of_test, code) in [(3, 9, 1), (9, 3, 0)] {
+        let files =
+            [("schemas/a.yaml", &*crd(supplied)), ("test/a.yaml", &crd(of_test)), ("own/a.yaml", &config_map("a"))];
+        let repository = Repository::new(&files);
+        repository.commit();
+        repository.write("own/b.yaml", "{apiVersion: x.io/v1, kind: G, metadata: {name: a}, size: 5}");
+        let output = repository.command(PROGRAM).args("check --base HEAD --schemas schemas own".split(' ')).output();
+        assert_eq!(output.as_ref().unwrap().status.code(), Some(code), "{output:?}");
+    }
+}
