@@ -53,6 +53,7 @@ pub mod internal {
     pub use crate::applications::validate_applications;
     pub use crate::configuration::{Configuration, ConfigurationError};
     pub use crate::coverage::Coverage;
+    pub use crate::input::files::may_be_manifest;
     pub use crate::inventory::{Inventory, Listing};
     pub use crate::parallel::STACK;
     pub use crate::repository::{

@@ -235,7 +235,7 @@ pub(crate) fn is_excluded(path: &Path, exclude: &[Pattern]) -> bool {
 }
 
 /// Returns whether a file may have objects or values. The hidden ones at the top of a repository configure other tools.
-pub(crate) fn may_be_manifest(file: &Path) -> bool {
+pub fn may_be_manifest(file: &Path) -> bool {
     let is_hidden = file.as_os_str().as_encoded_bytes().starts_with(b".") && !file.starts_with("..");
     !is_hidden && has_extension(file, &["env", "json", "tgz", "tpl", "yaml", "yml"])
 }

@@ -114,6 +114,8 @@ pub struct Sources {
     pub work_tree: Option<PathBuf>,
     /// The parts of `paths` whose leftovers count as deployed, relative to that top.
     pub unused: Vec<PathBuf>,
+    /// The kustomization files and the `Chart.yaml` files in `paths` that are roots although other builds include them.
+    pub included: Vec<PathBuf>,
 }
 
 impl Sources {

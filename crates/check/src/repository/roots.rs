@@ -117,10 +117,19 @@ impl<'a> Search<'a> {
         for file in loose.iter().filter(|file| file.manifests().iter().any(deploys)) {
             candidates.push(self.file_candidate(file, declared_tool(context, file)));
         }
+        let named = overlays.iter().filter(|overlay| context.names.is_named(&overlay.directory));
+        let bases: HashSet<PathBuf> = match context.sources.included.is_empty() {
+            true => HashSet::new(),
+            false => named
+                .flat_map(|it| it.plan.inputs.iter().filter(|input| input.parent() != Some(&it.directory)))
+                .cloned()
+                .collect(),
+        };
         for overlay in overlays {
             let Some(file) = super::plan::kustomization_file(&overlay.directory).map(canonical) else { continue };
             let tools = declaring.iter().filter(|(path, _)| overlay.plan.inputs.contains(*path)).map(|(_, tool)| *tool);
-            let root = Root { file, tool: tools.min_by_key(|tool| *tool != Tool::Flux), ..Root::default() };
+            let is_named = context.is_included_root(&file) && !bases.contains(&file);
+            let root = Root { file, tool: tools.min_by_key(|tool| *tool != Tool::Flux), is_named, ..Root::default() };
             let deployer = Deployer::root(&context.names.of(&overlay.directory));
             candidates.push(Candidate { root, deployer, source: Source::Overlay(Box::new(overlay)) });
         }
@@ -131,8 +140,8 @@ impl<'a> Search<'a> {
         let is_configured = |chart: &Path| configured.iter().any(|it| canonical(&it.path) == chart);
         let remaining = charts.iter().filter(|chart| !is_subchart(chart) && !is_configured(chart)).cloned();
         let (generators, others): (Vec<_>, Vec<_>) = remaining.partition(|chart| standalone::is_generator(chart));
-        let has_values = !context.sources.values.is_empty();
         for chart in &generators {
+            let has_values = !context.values_of(chart).is_empty();
             let is_guessed = !has_values && standalone::is_incomplete(chart);
             let defaults = standalone::with_defaults(context, chart, false);
             for release in standalone::for_environments(context, chart).into_iter().chain([defaults]) {
@@ -217,7 +226,9 @@ impl<'a> Search<'a> {
 
     /// Renders the charts that nothing deploys. Those with dependencies come first, because they configure others.
     fn render_with_defaults(&mut self, charts: Vec<PathBuf>) {
-        let has_values = !self.context.sources.values.is_empty();
+        let context = self.context;
+        let has_values = |chart: &Path| !context.values_of(chart).is_empty();
+        let is_named = |chart: &Path| has_values(chart) || context.is_included_root(&chart.join("Chart.yaml"));
         // A chart that declares deployers but yields none here may deploy any other one, with any values.
         let nodes = &self.deployments.nodes;
         let hides_deployers = |root: &Root| {
@@ -228,25 +239,25 @@ impl<'a> Search<'a> {
                         || nodes.iter().any(|it| it.parent == Some(other.node))
                 })
         };
-        let doubt = (!has_values && self.roots.iter().any(hides_deployers)).then_some(Doubt::GuessedValues);
+        let doubt = self.roots.iter().any(hides_deployers).then_some(Doubt::GuessedValues);
         let (dependents, others): (Vec<_>, Vec<_>) =
             charts.into_iter().partition(|chart| helm::has_dependencies(chart));
         for charts in [dependents, others] {
             let covered = self.deployments.covered();
             let charts =
-                Vec::from_iter(charts.iter().filter(|it| has_values || !covered.contains(&it.join("Chart.yaml"))));
+                Vec::from_iter(charts.iter().filter(|it| is_named(it) || !covered.contains(&it.join("Chart.yaml"))));
             for &chart in &charts {
                 let configures = |build: &Build| build.configured_charts.contains(chart);
                 let is_configured =
                     configures(&self.rest) || self.deployments.nodes.iter().any(|node| configures(&node.build));
                 let release = standalone::with_defaults(self.context, chart, is_configured);
-                let mut candidate = self.chart_candidate(release, has_values);
-                candidate.deployer.doubt = doubt;
+                let mut candidate = self.chart_candidate(release, is_named(chart));
+                candidate.deployer.doubt = doubt.filter(|_| !has_values(chart));
                 self.start(candidate);
             }
             self.deployments.settle_releases();
-            if self.context.sources.reviews && !has_values {
-                self.doubt_defaults(&charts);
+            if self.context.sources.reviews {
+                self.doubt_defaults(&Vec::from_iter(charts.into_iter().filter(|chart| !is_named(chart))));
             }
         }
     }

@@ -22,7 +22,7 @@ pub(super) fn is_generator(chart: &Path) -> bool {
 /// Returns the release of a chart with its defaults and `--values`. `is_configured` is whether something else is known to
 /// override the defaults.
 pub(super) fn with_defaults(context: &Context<'_>, chart: &Path, is_configured: bool) -> Release {
-    let values = context.sources.values.clone();
+    let values = context.values_of(chart).to_vec();
     let mut release = Release::standalone(&Chart { path: chart.to_owned(), values, ..Chart::default() });
     if release.values.is_empty() && (is_configured || is_generator(chart) && !environments(chart).is_empty()) {
         release.values.push(Values::Unknown);
@@ -38,7 +38,7 @@ pub(super) fn for_environments(context: &Context<'_>, chart: &Path) -> Vec<Relea
         release.values.insert(0, Values::Unknown);
         release
     };
-    environments(chart).into_iter().filter(|_| context.sources.values.is_empty()).map(release).collect()
+    environments(chart).into_iter().filter(|_| context.values_of(chart).is_empty()).map(release).collect()
 }
 
 /// Returns whether the defaults of a chart leave values to be filled in that its templates can read.

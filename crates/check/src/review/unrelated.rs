@@ -22,6 +22,8 @@ pub(crate) struct Unrelated<'a> {
     edited: HashSet<&'a str>,
     /// All other files. An unknown effect of one is listed under any cluster.
     related_files: HashSet<&'a str>,
+    /// The files and the messages of the errors that stop a related deployer, wherever those files are.
+    failures: HashSet<(&'a str, &'a str)>,
 }
 
 impl<'a> Unrelated<'a> {
@@ -61,6 +63,8 @@ impl<'a> Unrelated<'a> {
             edited_sites: sites(&edited),
             ..Unrelated::default()
         };
+        let failures = revisions[1].failures.iter().filter(|(_, deployer)| !unrelated.has_site(&deployer.site));
+        unrelated.failures = failures.map(|(error, _)| (&*error.file, &*error.message)).collect();
         for (path, file) in revisions.into_iter().flat_map(|revision| &revision.files) {
             let name = file.name.trim_start_matches("./");
             // The rules of a source and an excluded deployer can apply to any path.
@@ -97,8 +101,9 @@ impl<'a> Unrelated<'a> {
             }
         }
         findings.retain(|finding| {
-            if let Some(is_kept) = of_changes.get(&(&*finding.file, &*finding.message)) {
-                return *is_kept;
+            let key = (&*finding.file, &*finding.message);
+            if let Some(is_kept) = of_changes.get(&key).copied().or(self.failures.contains(&key).then_some(true)) {
+                return is_kept;
             }
             let (is_unrelated, is_edited) = match finding.manifest.and_then(|index| manifests.get(index)) {
                 Some(Manifest { deployers, .. }) => (
@@ -162,6 +167,12 @@ fn related_roots<'a>(
     add_neighbours(deployers, &mut roots);
     roots.extend(heirs(revisions, &roots).into_iter().flat_map(files_of_root));
     add_neighbours(deployers, &mut roots);
+
+    // A leftover beside their files may be meant for them.
+    let read = deployers.iter().filter(|deployer| is_below(deployer, &roots)).flat_map(|deployer| &deployer.files);
+    let directories: HashSet<_> = read.filter_map(|file| file.parent()).filter(|it| it.file_name().is_some()).collect();
+    let leftovers = deployers.iter().filter(|deployer| deployer.is_unused()).flat_map(|deployer| &deployer.root_file);
+    roots.extend(leftovers.filter(|file| file.parent().is_some_and(|directory| directories.contains(directory))));
     roots
 }
 

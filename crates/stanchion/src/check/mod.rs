@@ -250,6 +250,9 @@ fn read_revisions(
     // A change must be able to repair a file that cannot be read, and to add the first objects.
     previous.input.findings.retain(|finding| !finding.is_missing_input());
     note!("comparing with {}", revision.commit);
+    if !revision.omitted.is_empty() {
+        note!("this checkout is sparse, so the deployers in its other files are unknown");
+    }
     if !revision.is_merge_base {
         note!("this clone has no merge base, so later changes to {base} appear as reverted");
     }

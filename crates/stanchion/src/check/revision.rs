@@ -1,6 +1,6 @@
 //! Reads a repository as it was at a Git revision.
 
-use ::check::internal::{Configuration, Inventory, Sources, may_interfere, unreported_manifests};
+use ::check::internal::{Configuration, Inventory, Sources, may_be_manifest, may_interfere, unreported_manifests};
 use object::{Value, yaml};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -38,6 +38,8 @@ pub struct Revision {
     named: (String, String),
     /// The paths of the submodules that have changed since, and of which a version is not available.
     unread: Vec<String>,
+    /// The files that a sparse checkout leaves out. The copy lacks them too.
+    pub omitted: BTreeSet<String>,
     /// The canonical top of the user's work tree.
     pub top: PathBuf,
     /// The top of the copy.
@@ -65,6 +67,7 @@ impl Revision {
         let (copy, index) = (directory.path().canonicalize()?.join("base"), directory.path().join("index"));
         std::fs::create_dir_all(copy.join(".git"))?;
         let unread = copy_commit(&top, &commit, &copy, &index)?;
+        let omitted = remove_omitted(&top, &copy)?;
         copy_built_dependencies(&top, &copy)?;
         // The remotes decide which sources are this repository.
         let configuration = git(&top, &["rev-parse", "--git-path", "config"], None)?.map_err(Error::Git)?;
@@ -76,6 +79,7 @@ impl Revision {
             is_merge_base,
             named: (revision.to_owned(), named),
             unread,
+            omitted,
             top,
             copy,
             _directory: directory,
@@ -93,6 +97,14 @@ impl Revision {
         let paths = &sources.paths;
         let reason = "the submodule has changed, which can delete data, and its previous commit is not available or its new one is not checked out; fetch and update it";
         let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
+        if !self.omitted.is_empty() {
+            let arguments = ["diff", "-z", "--cached", "--name-only", "--no-renames", &self.commit, "--"];
+            let staged = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
+            let reason = "the change edits this file, but the sparse checkout leaves it out; check it out";
+            let unseen =
+                staged.split('\0').filter(|file| self.omitted.contains(*file) && may_be_manifest(file.as_ref()));
+            found.extend(unseen.map(|file| (file.to_owned(), reason.to_owned())));
+        }
         let reason = "the change removes or renames this path, which can delete data; check a directory that both revisions have";
         found.extend(
             self.former_paths(&unreported_manifests(previous, current), paths)
@@ -215,6 +227,19 @@ fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<Ve
         }
     }
     Ok(unread)
+}
+
+/// Removes the files that a sparse checkout leaves out from the copy, and returns them. The change has not deleted them.
+fn remove_omitted(top: &Path, copy: &Path) -> Result<BTreeSet<String>, Error> {
+    let entries = git(top, &["ls-files", "-z", "-t"], None)?.map_err(Error::Git)?;
+    let skipped = entries.split('\0').filter_map(|entry| entry.strip_prefix("S "));
+    let omitted = BTreeSet::from_iter(skipped.filter(|file| !top.join(file).exists()).map(str::to_owned));
+    for path in omitted.iter().map(|file| copy.join(file)) {
+        if path.symlink_metadata().is_ok_and(|metadata| !metadata.is_dir()) {
+            std::fs::remove_file(path)?;
+        }
+    }
+    Ok(omitted)
 }
 
 /// Copies the archives of `helm dependency build`, which Git does not track, for each chart whose dependencies are the

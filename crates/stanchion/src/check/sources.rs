@@ -132,6 +132,7 @@ impl SourceArgs {
             semantics: settings.semantics,
             work_tree: None,
             unused: Vec::new(),
+            included: Vec::new(),
             timeout: Duration::from_secs(seconds.into()),
         }
     }

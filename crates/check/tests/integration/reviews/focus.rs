@@ -14,8 +14,13 @@ fn compare_excluding(path: &str, excluded: &[&str], old: &Files, new: &Files) ->
         let paths = Vec::from_iter(top.join(path).canonicalize());
         Sources { paths, exclude, work_tree: Some(top.clone()), ..sources(&top) }
     });
-    let read =
-        |it: &Sources| Ok::<_, Infallible>(read_repository(&Sources { unused: it.unused.clone(), ..before.clone() }));
+    let read = |it: &Sources| {
+        Ok::<_, Infallible>(read_repository(&Sources {
+            unused: it.unused.clone(),
+            included: it.included.clone(),
+            ..before.clone()
+        }))
+    };
     let Ok([old, new]) = read_revisions(&after, read);
     let tops = [&before, &after].map(|sources| sources.work_tree.as_ref().unwrap().display().to_string());
     let settings = Settings {
@@ -107,7 +112,7 @@ fn a_chart_is_rendered_with_the_values_of_a_release_elsewhere() {
     let [old, new] = ["claim", "claimName"]
         .map(|key| CLAIM.replace("name: data", &format!("name: {{{{ .Values.{key} | default `data` }}}} ")));
     let [old, new] = [&old, &new].map(|claim| [CHART, ("flux/release.yaml", &release), (TEMPLATE, claim)]);
-    for path in ["chart", "chart/templates", TEMPLATE] {
+    for path in ["chart/Chart.yaml", "chart/templates", TEMPLATE] {
         expect_whole(path, &old, &new, "data loss");
     }
 }
@@ -221,6 +226,57 @@ fn two_plain_directories_can_have_the_same_node_port() {
         let files = [("stage/a.yaml", &*first), ("prod/a.yaml", CONFIG_MAP), (file, &second)];
         expect(&compare_path("", &files[..2], &files), "already allocated", expected);
     }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_overlay_elsewhere_does_not_take_the_place_of_a_named_one() {
+    let files = [
+        ("deploy/base/a.yaml", CLAIM),
+        ("deploy/base/kustomization.yaml", "resources: [a.yaml]"),
+        ("deploy/prod/kustomization.yaml", "{resources: [../base], namespace: shop}"),
+        ("staging/kustomization.yaml", "{resources: [../deploy/prod], namespace: staging}"),
+    ];
+    let new = [&files[..], &[("deploy/prod/kustomization.yaml", "{resources: [../base], namespace: store}")]].concat();
+    for path in ["deploy", "deploy/prod", "deploy/prod/kustomization.yaml"] {
+        assert_eq!(severities(&compare_path(path, &files, &new), "data loss"), ["warning"], "{path}");
+    }
+    let deleted = [&files[..], &[("deploy/base/a.yaml", CONFIG_MAP)]].concat();
+    assert_eq!(severities(&compare_path("deploy", &files, &deleted), "data loss"), ["warning"; 2]);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_named_chart_is_rendered_with_its_defaults_too() {
+    let release = format!("{RELEASE}  values: {{persistent: false}}\n");
+    let [old, new] = ["data", "store"].map(|name| {
+        format!(
+            "{{{{ if .Values.persistent }}}}\n{}{{{{ end }}}}",
+            CLAIM.replace("name: data", &format!("name: {name}"))
+        )
+    });
+    let [old, new] = [&old, &new].map(|claim| {
+        [CHART, ("chart/values.yaml", "persistent: true"), ("examples/release.yaml", &release), (TEMPLATE, claim)]
+    });
+    expect(&compare_path("chart", &old, &new), "data loss", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_error_of_a_related_build_can_be_in_any_file() {
+    let files =
+        [("apps/kustomization.yaml", "resources: [a.yaml]"), ("apps/a.yaml", CONFIG_MAP), (".sourceignore", "a.yaml")];
+    let files = [&files[..], &[("clusters/a.yaml", CLAIM)]].concat();
+    let report = compare_path("clusters", &files, &[&files[..], &[("clusters/apps.yaml", FLUX)]].concat());
+    assert_eq!(severities(&report, "leaves it out of the source"), ["error"], "{report}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_file_that_a_related_kustomization_omits_is_reported() {
+    let files =
+        [("clusters/apps.yaml", FLUX), ("apps/kustomization.yaml", "resources: [a.yaml]"), ("apps/a.yaml", CLAIM)];
+    expect_whole("clusters", &files, &[&files[..], &[("apps/b.yaml", CONFIG_MAP)]].concat(), "warning");
 }
 
 #[test]

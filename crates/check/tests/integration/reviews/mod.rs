@@ -140,6 +140,7 @@ fn sources(root: &Path) -> Sources {
         semantics: Default::default(),
         work_tree: None,
         unused: Vec::new(),
+        included: Vec::new(),
     }
 }
 

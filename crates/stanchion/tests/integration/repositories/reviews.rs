@@ -870,3 +870,37 @@ fn the_crd_of_an_unrelated_root_yields_to_the_schemas() {
         assert_eq!(output.as_ref().unwrap().status.code(), Some(code), "{output:?}");
     }
 }
+
+#[test]
+#[ignore = "needs git"]
+fn a_sparse_checkout_deletes_nothing() {
+    let repository = Repository::new(&[("own/a.yaml", &config_map("a")), ("other/a.yaml", &claim("2Gi"))]);
+    repository.commit();
+    repository.write("other/a.yaml", &claim("1Gi"));
+    repository.commit();
+    repository.git(&["sparse-checkout set own"]);
+    repository.review("--strict", 0, &[]);
+    let expected = ["other/a.yaml: warning: not compared", "1 not compared", "unknown other/a.yaml"];
+    repository.expect("--strict --base HEAD~ .", 1, &expected);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_values_of_a_review_are_for_the_named_charts() {
+    let template = claim("{{ .Values.size }}").replace("}}}", "}} }");
+    let repository = Repository::new(&[
+        CHART,
+        ("shop/prod.yaml", "size: 2Gi"),
+        ("db/Chart.yaml", CHART.1),
+        ("db/values.yaml", "size: 2Gi"),
+        ("db/templates/a.yaml", &template),
+    ]);
+    repository.commit();
+    repository.write("shop/prod.yaml", "size: 1Gi");
+    let output =
+        repository.command(PROGRAM).args("check --base HEAD --values shop/prod.yaml".split(' ')).arg("shop").output();
+    assert_eq!(output.as_ref().unwrap().status.code(), Some(0), "{output:?}");
+    let output =
+        repository.command(PROGRAM).args("check --base HEAD --values shop/prod.yaml".split(' ')).arg("db").output();
+    assert!(String::from_utf8(output.unwrap().stdout).unwrap().contains("less than"));
+}
