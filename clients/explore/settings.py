@@ -395,6 +395,9 @@ def sweep() -> None:
 class Webhook(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if "drops-updates" in BUGS and review["request"]["operation"] == "UPDATE":
+            self.send_error(500)
+            return
         patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": Path(os.environ["LABEL_FILE"]).read_text()}}])
         response = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
         body = json.dumps(review | {"response": response | {"uid": review["request"]["uid"]}}).encode()

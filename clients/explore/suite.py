@@ -949,15 +949,24 @@ def test_a_webhook_that_ignores_failures_must_answer(work: Path) -> None:
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": {"operator": "./settings.py", "steps": ["small.yaml"]}}))
     arguments = [f"--replay={work}/replay", *flags]
     # The handler fails for as long as this file is missing.
-    expect(explore(work, 2, *arguments, LABEL_FILE=f"{work}/label").stderr, "every call of the webhook a.example.com has failed")
+    expect(explore(work, 2, *arguments, LABEL_FILE=f"{work}/label").stderr, "a call of the webhook a.example.com has failed")
     (work / "label").write_text("webhook")
     explore(work, 0, *arguments, LABEL_FILE=f"{work}/label")
+
+
+def test_a_webhook_that_ignores_failures_must_answer_each_operation(work: Path) -> None:
+    rule = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["CREATE", "UPDATE"]}
+    scenario = {"operator": "./settings.py drops-updates", "steps": ["small.yaml", "large.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+    (work / "label").write_text("webhook")
+    result = explore(work, 2, f"--replay={work}/replay", *optional_webhook(work, rule), LABEL_FILE=f"{work}/label")
+    expect(result.stderr, "a call of the webhook a.example.com has failed")
 
 
 def test_a_webhook_that_only_derived_steps_call_must_answer(work: Path) -> None:
     rule = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["UPDATE"]}
     result = explore(work, 2, *optional_webhook(work, rule), "--operator=./settings.py", "--edits=1", "small.yaml", LABEL_FILE=f"{work}/label")
-    expect(result.stderr, "every call of the webhook a.example.com has failed")
+    expect(result.stderr, "a call of the webhook a.example.com has failed")
 
 
 def test_an_upgrade_needs_an_earlier_version_that_works(work: Path) -> None:

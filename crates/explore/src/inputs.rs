@@ -98,14 +98,33 @@ pub(crate) fn outlives_removal(difference: &Symptom, after_removal: &[Symptom]) 
     same.map(|(_, count)| count).sum::<usize>() >= count
 }
 
-/// Returns whether an object belongs to a custom resource that the steps remove, and has no reason to outlive it. It
-/// would have one if it held data, recorded the removal, or were in a Namespace that is retained. A generated edit may
-/// also ask to retain the objects that have existed without it.
+/// Returns whether an object [outlives its resource](outlives_resource), outside a Namespace that the operator has created
+/// for a custom resource. It may retain such a Namespace whole.
 pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
-    let words = |name: &str| format!("-{}-", name.replace(['.', ':'], "-"));
+    let mut resources =
+        actions.iter().flat_map(|action| &action.manifests).filter(|it| it.id.builtin_kind().is_empty());
+    let is_dedicated = resources.any(|resource| words(&object.namespace).contains(&words(&resource.id.name)));
+    let is_own_namespace = |id: &Id| {
+        id.builtin_kind() == "Namespace" && id.name == object.namespace && !actions.iter().any(|it| it.declares(id))
+    };
+    let mut created = states.iter().skip(1).flat_map(|state| &state.created);
+    outlives_resource(object, actions, states) && !(is_dedicated && created.any(|new| is_own_namespace(&new.id)))
+}
+
+/// Returns a name in a form that contains the same form of each run of its words.
+fn words(name: &str) -> String {
+    format!("-{}-", name.replace(['.', ':'], "-"))
+}
+
+/// Returns whether an object belongs to a custom resource that the steps remove, and has no reason to outlive it. It
+/// would have one if it held data or recorded the removal. A generated edit may also ask to retain the objects that have
+/// existed without it.
+pub(crate) fn outlives_resource(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
     let has_name = |old: &Object, name: &str| {
         let mut labels = old.fields.iter().filter(|(path, _)| is_within(path, ".metadata.labels"));
-        words(&old.id.name).contains(&words(name)) || labels.any(|(_, value)| value == name)
+        // A label can start with the namespace.
+        let is_name = |text: &str| text.strip_suffix(name).is_some_and(|it| it.is_empty() || it.ends_with(['.', '_']));
+        words(&old.id.name).contains(&words(name)) || labels.any(|(_, value)| is_name(state::text(value)))
     };
     let is_child = |step: usize| {
         let resources = || actions[step - 1].manifests.iter().filter(|it| it.id.builtin_kind().is_empty());
@@ -123,12 +142,7 @@ pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) 
         let edit = last.filter(|index| !actions[*index].edits.is_empty());
         edit.is_some_and(|index| states[index].objects.iter().any(|old| object.stands_for(&old.id)))
     };
-    let is_own_namespace = |id: &Id| {
-        id.builtin_kind() == "Namespace" && id.name == object.namespace && !actions.iter().any(|it| it.declares(id))
-    };
-    let mut created = states.iter().skip(1).flat_map(|state| &state.created);
     removals(actions).into_iter().any(|step| is_child(step) && !predates_edit(step))
-        && !created.any(|new| is_own_namespace(&new.id))
 }
 
 /// Returns whether an object refers to a resource `after` the step that deletes it: as its owner, in an annotation, or
@@ -751,15 +765,35 @@ mod tests {
 
     #[test]
     fn a_leak_has_the_name_of_its_resource() {
-        for (metadata, expected) in
-            [("name: a.b-config", true), ("name: c, labels: {of: a.b}", true), ("name: a.bc", false)]
-        {
+        for (metadata, expected) in [
+            ("name: a.b-config", true),
+            ("name: c, labels: {of: a.b}", true),
+            ("name: c, labels: {of: default.a.b}", true),
+            ("name: a.bc", false),
+        ] {
             let manifest = Manifest::of(&format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{{metadata}}}}}"));
             let objects = vec![Rules::default().reduce(to_json(&manifest.object)).unwrap().into()];
             let states = [Checkpoint::default(), Checkpoint { objects, ..Checkpoint::default() }];
             let mut actions = steps("a1 -a1");
             actions.iter_mut().for_each(|action| action.manifests[0].id.name = "a.b".to_owned());
             assert_eq!(is_leaked(&manifest.id, &actions, &states), expected, "{metadata}");
+        }
+    }
+
+    #[test]
+    fn only_the_namespace_of_a_resource_can_be_retained_whole() {
+        for (namespace, is_leak) in [("team-a", false), ("apps", true)] {
+            let [namespace, child] = [
+                format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: {namespace}}}}}"),
+                format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a, namespace: {namespace}}}}}"),
+            ]
+            .map(|text| Rules::default().reduce(to_json(&Manifest::of(&text).object)).unwrap());
+            let id = child.id.clone();
+            let state =
+                Checkpoint { objects: vec![child.into()], created: vec![namespace.into()], ..Checkpoint::default() };
+            let (actions, states) = (steps("a1 -a1"), [Checkpoint::default(), state]);
+            assert!(outlives_resource(&id, &actions, &states));
+            assert_eq!(is_leaked(&id, &actions, &states), is_leak, "{id}");
         }
     }
 

@@ -21,7 +21,8 @@ pub(crate) struct Observations {
 impl Observations {
     /// Adds those of a run without a fault.
     pub fn add(&mut self, actions: &[Action], run: &Recording) {
-        if let Some(cause) = &run.unserved_webhooks {
+        let has_guess = |steps: &[Action]| steps.iter().flat_map(|it| &it.edits).any(|it| it.is_guess(generate::WORD));
+        if let Some(cause) = run.unserved_webhooks.as_ref().filter(|_| !has_guess(actions)) {
             note(&mut self.unserved, cause.to_string(), Sequence::describe(actions));
         }
         for (action, activity) in actions.iter().zip(run.activities.iter().skip(1)) {
@@ -31,8 +32,7 @@ impl Observations {
         }
         // A run that fails has no checkpoint for its last step, and the first checkpoint is that of the start.
         let Some(taken) = actions.get(..run.checkpoints.len()) else { return };
-        let is_guess = taken.iter().flat_map(|action| &action.edits).any(|edit| edit.is_guess(generate::WORD));
-        if let Some(error) = run.symptoms.first().and_then(Symptom::webhook_failure).filter(|_| !is_guess) {
+        if let Some(error) = run.symptoms.first().and_then(Symptom::webhook_failure).filter(|_| !has_guess(taken)) {
             note(&mut self.failures, error.to_owned(), Sequence::describe(taken));
         }
     }

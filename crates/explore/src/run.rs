@@ -317,8 +317,10 @@ impl Run<'_> {
         self.cluster.interceptor.state().journal.monitor.is_active = true;
         let mut step = 0;
         while step <= self.actions.len() {
-            if step == 1 && self.trial.is_none() && self.endpoint.as_ref().is_some_and(Endpoint::is_needed) {
-                self.webhook_calls = Calls::read(&self.cluster.client).await.map_err(Error::Rig)?;
+            if let Some(endpoint) =
+                self.endpoint.as_ref().filter(|it| step == 1 && self.trial.is_none() && it.is_needed())
+            {
+                self.webhook_calls = Calls::read(&self.cluster.client, endpoint).await.map_err(Error::Rig)?;
             }
             if self.guide.is_some_and(|guide| guide.baseline.restarts_pods(step)) {
                 // An annotation such as restartedAt has whole seconds, and has to differ from that of the previous step.

@@ -36,13 +36,17 @@ pub(crate) struct Endpoint<'a> {
 
 /// The numbers of all calls of each admission webhook, and of those that have failed without rejecting their request.
 #[derive(Default)]
-pub(crate) struct Calls(BTreeMap<String, [u64; 2]>);
+pub(crate) struct Calls {
+    counts: BTreeMap<String, [u64; 2]>,
+    /// Whether the operator was listening when they were read.
+    has_listener: bool,
+}
 
 /// Why the webhooks of a run were not tested.
 #[derive(Debug)]
 pub(crate) enum Unserved {
     NoListener,
-    /// Every call of the webhook with this name has failed.
+    /// A call of the webhook with this name has failed.
     Failing(String),
 }
 
@@ -55,7 +59,7 @@ impl fmt::Display for Unserved {
             Unserved::Failing(name) => {
                 write!(
                     f,
-                    "every call of the webhook {name} has failed and was ignored; check its path and its certificate"
+                    "a call of the webhook {name} has failed and was ignored; check its log, its path and its certificate"
                 )
             }
         }
@@ -64,10 +68,11 @@ impl fmt::Display for Unserved {
 
 impl Calls {
     /// Reads the metrics of the server.
-    pub async fn read(client: &Client) -> Result<Calls, Cause> {
+    pub async fn read(client: &Client, endpoint: &Endpoint<'_>) -> Result<Calls, Cause> {
+        let has_listener = tokio::net::TcpStream::connect((Ipv4Addr::LOCALHOST, endpoint.port)).await.is_ok();
         let response = client.forward(http::Request::get("/metrics").body(Bytes::new())?).await?;
         let chunks: Vec<Bytes> = response.into_body().try_collect().await?;
-        Ok(Calls::parse(&String::from_utf8_lossy(&chunks.concat())))
+        Ok(Calls { has_listener, ..Calls::parse(&String::from_utf8_lossy(&chunks.concat())) })
     }
 
     fn parse(metrics: &str) -> Calls {
@@ -78,18 +83,18 @@ impl Calls {
                 let (name, rest) = sample.split_once("name=\"")?.1.split_once('"')?;
                 Some((name, rest.rsplit(' ').next()?.parse::<u64>().ok()?))
             });
-            samples.for_each(|(name, count)| calls.0.entry(name.to_owned()).or_default()[column] += count);
+            samples.for_each(|(name, count)| calls.counts.entry(name.to_owned()).or_default()[column] += count);
         }
         calls
     }
 
-    /// Returns a webhook that has been called since `earlier`, and has always failed.
-    fn always_failing(&self, earlier: &Calls) -> Option<&str> {
+    /// Returns a webhook that has failed since `earlier`. If the operator was still starting then, every call must have.
+    fn failing(&self, earlier: &Calls) -> Option<&str> {
         let has_failed = |(name, [all, failed]): &(&String, &[u64; 2])| {
-            let [old_all, old_failed] = earlier.0.get(*name).copied().unwrap_or_default();
-            *failed > old_failed && failed - old_failed >= all.saturating_sub(old_all)
+            let [old_all, old_failed] = earlier.counts.get(*name).copied().unwrap_or_default();
+            *failed > old_failed && (earlier.has_listener || failed - old_failed >= all.saturating_sub(old_all))
         };
-        self.0.iter().find(has_failed).map(|(name, _)| name.as_str())
+        self.counts.iter().find(has_failed).map(|(name, _)| name.as_str())
     }
 }
 
@@ -156,10 +161,11 @@ impl<'a> Endpoint<'a> {
         if !self.is_needed() {
             return Ok(None);
         }
-        if tokio::net::TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.is_err() {
+        let calls = Calls::read(client, self).await?;
+        if !calls.has_listener {
             return Ok(Some(Unserved::NoListener));
         }
-        Ok(Calls::read(client).await?.always_failing(earlier).map(|name| Unserved::Failing(name.to_owned())))
+        Ok(calls.failing(earlier).map(|name| Unserved::Failing(name.to_owned())))
     }
 
     /// Returns the server's routes to this endpoint. They still work after the operator has injected a CA of its own.

@@ -15,7 +15,7 @@ impl History<'_> {
         let ([.., before, after], Some((action, earlier))) = (states, actions.split_last()) else { return };
         let steps = Sequence::describe(actions);
         self.doubt_checksums(before, after, &steps);
-        self.doubt_omissions(states, tolerated, &steps);
+        self.doubt_omissions(actions, states, tolerated);
         let mut hints = Vec::from_iter(needless_rollouts(after));
         let mut objects = BTreeSet::new();
         // A deleted Job is compared too, but it is not left behind.
@@ -52,11 +52,21 @@ impl History<'_> {
         }
     }
 
-    fn doubt_omissions(&self, states: &[Checkpoint], tolerated: &[Symptom], steps: &str) {
+    fn doubt_omissions(&self, actions: &[Action], states: &[Checkpoint], tolerated: &[Symptom]) {
         if !self.search.checks.oracles.contains(&Oracle::History) {
             return;
         }
-        for symptom in tolerated.iter().filter(|it| inputs::may_be_omitted(it, tolerated, states) && self.is_new(it)) {
+        let is_in_kept_namespace = |(object, _): (&Id, usize)| {
+            object.builtin_kind() != "Job"
+                && inputs::outlives_resource(object, actions, states)
+                && !inputs::is_leaked(object, actions, states)
+        };
+        let may_be_omitted = |difference: &Symptom| {
+            inputs::may_be_omitted(difference, tolerated, states)
+                || difference.surplus().is_some_and(is_in_kept_namespace)
+        };
+        let steps = Sequence::describe(actions);
+        for symptom in tolerated.iter().filter(|it| may_be_omitted(it) && self.is_new(it)) {
             let message =
                 format!("the operator may have omitted work after `{steps}`: unlike in a new cluster, {symptom}");
             self.search.doubt(Some(Limit::Unverified), message);
