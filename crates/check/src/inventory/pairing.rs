@@ -36,6 +36,8 @@ pub(crate) struct Pairing<'a> {
     paired: HashSet<usize>,
     /// The current name of each previous site that has another one now.
     renamed: HashMap<&'a Site, &'a Site>,
+    /// The cluster of each current root that has one, by its file.
+    clusters: HashMap<&'a Path, &'a Site>,
     /// The current site of each previous Application, by its site and name, whose destination has another spelling.
     respelled: HashMap<(&'a Site, &'a str), &'a Site>,
     /// The files of the current roots that are roots only because the change no longer includes them.
@@ -69,7 +71,8 @@ impl<'a> Pairing<'a> {
             positions.filter(|position| may_succeed(&old.entries[*position], entry, new)).collect()
         };
         let namesakes: Vec<Vec<usize>> = new.entries.iter().map(of_entry).collect();
-        pairing.renamed = renamed_sites(old, new, &namesakes);
+        pairing.clusters = clusters_of_roots(new).collect();
+        pairing.renamed = renamed_sites(old, new, &namesakes, &pairing.clusters);
         pairing.follow_destinations(old, new);
 
         for (position, entry) in new.entries.iter().enumerate() {
@@ -187,7 +190,10 @@ impl<'a> Pairing<'a> {
     pub fn site(&self, old: &'a Deployer) -> &'a Site {
         let mut in_site = old.lineage().take_while(|deployer| deployer.site == old.site);
         let respelled = in_site.find_map(|deployer| self.respelled.get(&(&deployer.site, deployer.name.as_str())));
-        respelled.or(self.renamed.get(&old.site)).copied().unwrap_or(&old.site)
+        // The name of a cluster depends on the other roots, but a root that remains has not moved.
+        let root = Some(old.top()).filter(|root| root.site.is_cluster && root.site == old.site);
+        let of_root = root.and_then(|root| self.clusters.get(root.root_file.as_deref()?));
+        respelled.or(of_root).or(self.renamed.get(&old.site)).copied().unwrap_or(&old.site)
     }
 
     /// Finds the deployers whose destination may be the same cluster under another spelling. The server of a name, a
@@ -276,9 +282,20 @@ fn is_remote(deployer: &Deployer) -> bool {
     deployer.tool == Tool::Argo && deployer.parent.as_ref().is_some_and(|parent| parent.site != deployer.site)
 }
 
-/// Matches the sites that only one revision has, by the end of their names and then by their common objects. Sites are
-/// named after directories, which can move, and which differ anyway between two copies of a repository.
-fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[Vec<usize>]) -> HashMap<&'a Site, &'a Site> {
+fn clusters_of_roots<'a>(revision: Revision<'a>) -> impl Iterator<Item = (&'a Path, &'a Site)> {
+    let roots = revision.deployers.iter().filter(|deployer| deployer.site.is_cluster);
+    roots.filter_map(|root| Some((root.root_file.as_deref()?, &root.site)))
+}
+
+/// Matches the sites that only one revision has: by their roots, by the end of their names, and then by their common
+/// objects. Sites are named after directories, which can move, and which differ anyway between two copies of a repository.
+/// `clusters` are those of the current roots.
+fn renamed_sites<'a>(
+    old: Revision<'a>,
+    new: Revision<'a>,
+    namesakes: &[Vec<usize>],
+    clusters: &HashMap<&Path, &'a Site>,
+) -> HashMap<&'a Site, &'a Site> {
     let (old_sites, new_sites) = (old.sites(), new.sites());
     // The name of an Application's destination is no path, so another name is another cluster.
     let fixed: HashSet<&Site> =
@@ -287,9 +304,17 @@ fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[Vec<usiz
     let roots = old.entries.iter().chain(new.entries).map(|entry| entry.deployer.top());
     let rooted: HashSet<&Site> = roots.map(|root| &root.site).collect();
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
+    let mut same_roots = HashSet::new();
+    for (file, before) in clusters_of_roots(old).filter(|(_, site)| !new_sites.contains(site)) {
+        if let Some(after) = clusters.get(file).filter(|site| !old_sites.contains(*site)) {
+            overlaps.insert((before, after), 0);
+            same_roots.insert((before, *after));
+        }
+    }
     for (entry, candidates) in new.entries.iter().zip(namesakes) {
         let after = &entry.deployer.site;
-        for before in candidates.iter().map(|position| &old.entries[*position].deployer.site) {
+        for deployer in candidates.iter().map(|position| old.entries[*position].deployer) {
+            let (before, root) = (&deployer.site, &deployer.top().root_file);
             let may_be_renamed =
                 before.is_cluster == after.is_cluster && !fixed.contains(before) && !fixed.contains(after);
             if may_be_renamed
@@ -298,12 +323,21 @@ fn renamed_sites<'a>(old: Revision<'a>, new: Revision<'a>, namesakes: &[Vec<usiz
                 && !old_sites.contains(after)
             {
                 *overlaps.entry((before, after)).or_default() += 1;
+                if before.is_cluster && root.is_some() && *root == entry.deployer.top().root_file {
+                    same_roots.insert((before, after));
+                }
             }
         }
     }
     let mut ranked: Vec<_> = overlaps.into_iter().collect();
     ranked.sort_by_key(|&((before, after), count)| {
-        (Reverse(shared_suffix(&before.name, &after.name)), Reverse(count), before, after)
+        (
+            !same_roots.contains(&(before, after)),
+            Reverse(shared_suffix(&before.name, &after.name)),
+            Reverse(count),
+            before,
+            after,
+        )
     });
     let mut renamed = HashMap::new();
     let mut taken = HashSet::new();

@@ -11,6 +11,7 @@ use crate::inventory::pairing::Revision;
 use crate::inventory::{Entry, Method, Opaque, Retained, Tool, is_rbac};
 use crate::repository::calls;
 use crate::repository::fields::{given, is_true, list};
+use crate::review::is_accepted;
 use crate::settings::{FieldValidation, Settings};
 use crate::unserved;
 use crate::{baseline, field};
@@ -210,6 +211,11 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
         (_, Cause::NoStandIn) if settings.is_thorough() => with(Severity::Warning, None),
         // A manifest must use the name that the finalizer's controller has chosen.
         (_, Cause::FinalizerName) if settings.is_thorough() => with(Severity::Note, None),
+        (Severity::Warning, Cause::Other | Cause::Reference)
+            if settings.reviews && is_accepted(settings, manifest, &deployer.site) =>
+        {
+            with(Severity::Note, None)
+        }
         // The user cannot fix the deprecated fields of another project's chart.
         (Severity::Warning, Cause::Other | Cause::FinalizerName)
             if manifest.is_of_release && !settings.require_coverage =>

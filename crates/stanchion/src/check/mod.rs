@@ -243,6 +243,7 @@ fn read_revisions(
     };
     let revision = Revision::check_out(current, base)?;
     current.work_tree = Some(revision.top.clone());
+    current.paths.retain(|path| !revision.deleted.contains(path));
     settings.path_prefixes = revision.prefixes();
     settings.path_prefixes.push("./".to_owned());
     let [mut previous, mut inventory] =

@@ -40,6 +40,8 @@ pub struct Revision {
     unread: Vec<String>,
     /// The files that a sparse checkout leaves out. The copy lacks them too.
     pub omitted: BTreeSet<String>,
+    /// The user's paths that only this revision has.
+    pub deleted: Vec<PathBuf>,
     /// The canonical top of the user's work tree.
     pub top: PathBuf,
     /// The top of the copy.
@@ -74,7 +76,13 @@ impl Revision {
         if top.join(&configuration).is_file() {
             std::fs::copy(top.join(configuration), copy.join(".git/config"))?;
         }
+        let inner = std::env::current_dir()?.strip_prefix(&top).map(|inner| copy.join(inner)).ok();
+        let is_deleted = |path: &&PathBuf| {
+            let previous = inner.as_ref().and_then(|inner| inner.join(path).canonicalize().ok());
+            path.symlink_metadata().is_err() && previous.is_some_and(|previous| previous.starts_with(&copy))
+        };
         Ok(Revision {
+            deleted: sources.paths.iter().filter(is_deleted).cloned().collect(),
             commit: commit.chars().take(12).collect(),
             is_merge_base,
             named: (revision.to_owned(), named),
@@ -186,7 +194,7 @@ impl Revision {
         inner.iter().try_for_each(std::fs::create_dir_all)?;
         let all = |paths: &[PathBuf]| paths.iter().filter_map(moved).collect::<Vec<_>>();
         let mut sources = Sources {
-            paths: all(&current.paths),
+            paths: [all(&current.paths), self.deleted.clone()].concat(),
             reserved: all(&current.reserved),
             schemas: all(&current.schemas),
             values: all(&current.values),

@@ -280,6 +280,33 @@ fn a_file_that_a_related_kustomization_omits_is_reported() {
 }
 
 #[test]
+fn a_new_cluster_does_not_get_the_history_of_another() {
+    let local = APPLICATION.replace("name: prod", "name: in-cluster");
+    let [prod, dev] = ["prod", "dev"].map(|name| local.replace("path: apps", &format!("path: apps/{name}")));
+    let old = [("clusters/prod/a.yaml", &*prod), ("apps/prod/a.yaml", CLAIM), ("apps/prod/b.yaml", CONFIG_MAP)];
+    let copy = [("clusters/dev/a.yaml", &*dev), ("apps/dev/a.yaml", CLAIM), ("apps/dev/b.yaml", CONFIG_MAP)];
+    expect(&compare_path("", &old, &[old, copy].concat()), "data loss", false);
+    let new = [&[old[0], old[2]], &copy[..]].concat();
+    for path in ["", "clusters/prod"] {
+        expect(&compare_path(path, &old, &new), "data loss in the cluster /clusters/prod:", true);
+    }
+}
+
+#[test]
+fn a_removed_cluster_does_not_become_the_remaining_one() {
+    let [prod, stage] = ["prod", "stage"].map(|name| FLUX.replace("./apps", &format!("./{name}")));
+    let old = [
+        ("prod/a.yaml", CLAIM),
+        ("stage/a.yaml", CLAIM),
+        ("clusters/stage.yaml", &stage),
+        ("clusters/prod.yaml", &prod),
+    ];
+    for path in ["", "prod"] {
+        expect(&compare_path(path, &old, &old[..3]), "data loss in the cluster /clusters/prod.yaml:", true);
+    }
+}
+
+#[test]
 fn a_plugin_elsewhere_may_read_the_paths() {
     let plugin = APPLICATION.replace("path: apps", "path: other, plugin: {name: any}");
     let files = [("argo/shop.yaml", &*plugin), ("other/input.txt", "a"), ("apps/input.txt", "a")];

@@ -904,3 +904,26 @@ fn the_values_of_a_review_are_for_the_named_charts() {
         repository.command(PROGRAM).args("check --base HEAD --values shop/prod.yaml".split(' ')).arg("db").output();
     assert!(String::from_utf8(output.unwrap().stdout).unwrap().contains("less than"));
 }
+
+#[test]
+#[ignore = "needs git"]
+fn a_path_that_the_change_deletes_can_be_named() {
+    let repository = Repository::new(&[("web/a.yaml", &config_map("a")), ("db/a.yaml", &claim("1Gi"))]);
+    repository.commit();
+    std::fs::remove_dir_all(repository.root.path().join("db")).unwrap();
+    for path in ["db", "db/a.yaml"] {
+        repository.expect(&format!("--strict --base HEAD {path}"), 1, &["data loss", "db: 1 to delete", "delete "]);
+    }
+    let output = repository.command(PROGRAM).args(["check", "--base", "HEAD", "typo"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+}
+
+#[test]
+#[ignore = "needs git"]
+fn the_warnings_about_an_accepted_object_are_notes() {
+    let repository = Repository::new(&[("a.yaml", &config_map("a"))]);
+    repository.commit();
+    repository.write("b.yaml", "{apiVersion: v1, kind: Endpoints, metadata: {name: b, namespace: a}}");
+    assert!(repository.review("--strict", 1, &["add Endpoints/a/b"]).contains("deprecated"));
+    repository.review("--strict --accept Endpoints/a/b", 0, &["add Endpoints/a/b (accepted)"]);
+}
