@@ -36,7 +36,7 @@ pub(crate) struct Pairing<'a> {
     paired: HashSet<usize>,
     /// The current name of each previous site that has another one now.
     renamed: HashMap<&'a Site, &'a Site>,
-    /// The cluster of each current root that has one, by its file.
+    /// The current cluster of each root that has one in both revisions, by its file.
     clusters: HashMap<&'a Path, &'a Site>,
     /// The current site of each previous Application, by its site and name, whose destination has another spelling.
     respelled: HashMap<(&'a Site, &'a str), &'a Site>,
@@ -71,7 +71,8 @@ impl<'a> Pairing<'a> {
             positions.filter(|position| may_succeed(&old.entries[*position], entry, new)).collect()
         };
         let namesakes: Vec<Vec<usize>> = new.entries.iter().map(of_entry).collect();
-        pairing.clusters = clusters_of_roots(new).collect();
+        let [before, after] = [old, new].map(clusters_of_roots);
+        pairing.clusters = after.into_iter().filter(|(file, _)| before.contains_key(file)).collect();
         pairing.renamed = renamed_sites(old, new, &namesakes, &pairing.clusters);
         pairing.follow_destinations(old, new);
 
@@ -282,9 +283,15 @@ fn is_remote(deployer: &Deployer) -> bool {
     deployer.tool == Tool::Argo && deployer.parent.as_ref().is_some_and(|parent| parent.site != deployer.site)
 }
 
-fn clusters_of_roots<'a>(revision: Revision<'a>) -> impl Iterator<Item = (&'a Path, &'a Site)> {
-    let roots = revision.deployers.iter().filter(|deployer| deployer.site.is_cluster);
-    roots.filter_map(|root| Some((root.root_file.as_deref()?, &root.site)))
+/// Returns the cluster of each root by its file. A chart with the releases of several clusters is left out.
+fn clusters_of_roots<'a>(revision: Revision<'a>) -> HashMap<&'a Path, &'a Site> {
+    let mut sites: HashMap<&Path, Option<&Site>> = HashMap::new();
+    for root in revision.deployers.iter().filter(|deployer| deployer.site.is_cluster) {
+        let Some(file) = root.root_file.as_deref() else { continue };
+        let only = sites.entry(file).or_insert(Some(&root.site));
+        *only = only.filter(|site| **site == root.site);
+    }
+    sites.into_iter().filter_map(|(file, site)| Some((file, site?))).collect()
 }
 
 /// Matches the sites that only one revision has: by their roots, by the end of their names, and then by their common
@@ -304,17 +311,18 @@ fn renamed_sites<'a>(
     let roots = old.entries.iter().chain(new.entries).map(|entry| entry.deployer.top());
     let rooted: HashSet<&Site> = roots.map(|root| &root.site).collect();
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
-    let mut same_roots = HashSet::new();
-    for (file, before) in clusters_of_roots(old).filter(|(_, site)| !new_sites.contains(site)) {
+    // The likeness of their most similar roots. Only a review knows the file of a root.
+    let mut likeness: HashMap<(&Site, &Site), usize> = HashMap::new();
+    for (file, before) in clusters_of_roots(old).into_iter().filter(|(_, site)| !new_sites.contains(site)) {
         if let Some(after) = clusters.get(file).filter(|site| !old_sites.contains(*site)) {
             overlaps.insert((before, after), 0);
-            same_roots.insert((before, *after));
+            likeness.insert((before, after), usize::MAX);
         }
     }
     for (entry, candidates) in new.entries.iter().zip(namesakes) {
         let after = &entry.deployer.site;
         for deployer in candidates.iter().map(|position| old.entries[*position].deployer) {
-            let (before, root) = (&deployer.site, &deployer.top().root_file);
+            let before = &deployer.site;
             let may_be_renamed =
                 before.is_cluster == after.is_cluster && !fixed.contains(before) && !fixed.contains(after);
             if may_be_renamed
@@ -323,8 +331,9 @@ fn renamed_sites<'a>(
                 && !old_sites.contains(after)
             {
                 *overlaps.entry((before, after)).or_default() += 1;
-                if before.is_cluster && root.is_some() && *root == entry.deployer.top().root_file {
-                    same_roots.insert((before, after));
+                if before.is_cluster {
+                    let best = likeness.entry((before, after)).or_default();
+                    *best = shared_suffix(&deployer.top().name, &entry.deployer.top().name).max(*best);
                 }
             }
         }
@@ -332,7 +341,7 @@ fn renamed_sites<'a>(
     let mut ranked: Vec<_> = overlaps.into_iter().collect();
     ranked.sort_by_key(|&((before, after), count)| {
         (
-            !same_roots.contains(&(before, after)),
+            Reverse(likeness.get(&(before, after))),
             Reverse(shared_suffix(&before.name, &after.name)),
             Reverse(count),
             before,

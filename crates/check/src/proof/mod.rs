@@ -211,7 +211,7 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
         (_, Cause::NoStandIn) if settings.is_thorough() => with(Severity::Warning, None),
         // A manifest must use the name that the finalizer's controller has chosen.
         (_, Cause::FinalizerName) if settings.is_thorough() => with(Severity::Note, None),
-        (Severity::Warning, Cause::Other | Cause::Reference)
+        (Severity::Warning, Cause::Other | Cause::Reference | Cause::RejectedTemplate)
             if settings.reviews && is_accepted(settings, manifest, &deployer.site) =>
         {
             with(Severity::Note, None)

@@ -36,6 +36,7 @@ mod sources;
 mod standalone;
 mod targets;
 pub(crate) mod understood;
+mod unknown_values;
 mod variables;
 mod vela;
 pub(crate) mod wildcard;
@@ -473,9 +474,6 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     let (mut build, files) =
         (Build::default(), || selection.files.iter().zip(parsed).filter(|(file, _)| !file.is_fragment));
     let skipped = files().filter(|(file, parsed)| file.is_optional && parsed.is_err()).map(|(file, _)| &file.path);
-    if context.sources.reviews && !selection.charts.is_empty() {
-        other_tools::report_installers(context, skipped.clone().chain(&selection.scripts), &mut build);
-    }
     let helmfiles = skipped.chain(&selection.templates).filter(|path| other_tools::is_helmfile(path));
     other_tools::report_jsonnet(&selection.jsonnet, &mut build);
     other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);

@@ -1,13 +1,12 @@
 //! Reports the deployments that other tools describe, and that `check` cannot render.
 
 use super::helm::Owner;
-use super::{Build, Context, paths, standalone};
+use super::{Build, paths};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, type_of};
 use crate::inventory::Opaque;
 use object::Value;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Returns whether a controller creates further objects from the chart or the templates in an object.
@@ -73,35 +72,6 @@ pub(super) fn report_helmfiles(helmfiles: &[PathBuf], build: &mut Build) {
         build
             .configured_charts
             .extend(charts.flat_map(|it| file.with_file_name(it.trim().trim_matches(['"', '\''])).canonicalize()));
-    }
-}
-
-/// Makes the edits of a chart with claims unknown if a script, a pipeline or Terraform installs it. The values of that
-/// release are not in the inventory, unless the user lists the chart.
-pub(super) fn report_installers<'a>(
-    context: &Context<'_>,
-    scripts: impl Iterator<Item = &'a PathBuf>,
-    build: &mut Build,
-) {
-    const SIGNS: [&str; 4] = ["helm_release", "helm install", "helm upgrade", "chart_ref"];
-    let is_listed = |chart: &PathBuf| context.sources.charts.iter().any(|it| paths::canonical(&it.path) == *chart);
-    for script in scripts {
-        let text = std::fs::read_to_string(script).unwrap_or_default();
-        if !SIGNS.iter().any(|sign| text.contains(sign)) {
-            continue;
-        }
-        // A variable at the start of a path usually names a directory above the script.
-        let words = text.split(|c: char| c.is_whitespace() || "\"'=})".contains(c)).filter(|word| !word.is_empty());
-        let written = BTreeSet::from_iter(words.map(|word| match word.split_once('/') {
-            Some((first, rest)) if first.is_empty() || first.starts_with('$') => rest,
-            _ => word,
-        }));
-        let directories = context.names.possible_roots(&script.display().to_string());
-        let named = directories.iter().flat_map(|directory| written.iter().map(|word| directory.join(word)));
-        let charts = BTreeSet::from_iter(named.filter(|it| it.join("Chart.yaml").is_file()).map(paths::canonical));
-        for chart in charts.iter().filter(|chart| !is_listed(chart) && standalone::declares_claims(chart)) {
-            build.opaque(Opaque::Defaults, vec![context.names.of(chart).into()]);
-        }
     }
 }
 

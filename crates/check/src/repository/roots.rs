@@ -6,7 +6,7 @@ use super::deployments::Deployments;
 use super::helm::{self, Release};
 use super::paths::canonical;
 use super::sources::{Overlay, Source, Written, tool_of};
-use super::{Build, Built, Context, clusters, flux, standalone};
+use super::{Build, Built, Context, clusters, flux, standalone, unknown_values};
 use crate::finding::Severity;
 use crate::input::Manifest;
 use crate::input::files::Selection;
@@ -14,7 +14,6 @@ use crate::inventory::{Deployer, Opaque, Site, Tool};
 use crate::parallel;
 use crate::proof::Doubt;
 use crate::review::loss::is_data;
-use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
@@ -88,6 +87,9 @@ pub(super) fn follow<'a>(
     roots.iter_mut().for_each(|root| root.tool = root.tool.or(tools.get(&root.node).copied()));
     search.rest.covered.extend(clusters::covered(&roots, &search.deployments.nodes));
     search.skip_unused(&components, &patches, &charts);
+    if context.sources.reviews && !charts.is_empty() {
+        search.doubt_values(&charts, &roots, &selection.scripts);
+    }
     roots.extend(search.read_remaining(&loose, &roots));
     clusters::assemble(context, files, roots, search.deployments, search.rest)
 }
@@ -256,27 +258,27 @@ impl<'a> Search<'a> {
                 self.start(candidate);
             }
             self.deployments.settle_releases();
-            if self.context.sources.reviews {
-                self.doubt_defaults(&Vec::from_iter(charts.into_iter().filter(|chart| !is_named(chart))));
-            }
         }
     }
 
-    /// Makes the edits of a chart unknown if its defaults hide a claim, or if a file that nothing reads looks like its values.
-    fn doubt_defaults(&mut self, charts: &[&PathBuf]) {
-        let covered = self.deployments.covered();
-        let unread = self.files.iter().filter(|file| file.content.is_err() && !covered.contains(&file.path));
-        let candidates = LazyCell::new(|| standalone::keys_outside_charts(unread.map(|file| file.path.as_path())));
-        for &chart in charts {
-            let roots = self.roots.iter().filter(|root| root.file == chart.join("Chart.yaml"));
-            let manifests = roots.flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
-            let hides_claims = standalone::hides_claims(chart, manifests.map(|manifest| &manifest.value));
-            let values = standalone::possible_values(chart, &candidates);
-            if hides_claims || !values.is_empty() {
-                let inputs = [chart.as_path()].into_iter().chain(values).map(|path| self.context.names.of(path).into());
-                self.rest.opaque(Opaque::Defaults, inputs.collect());
+    /// Records the charts that may be installed with other values than those of their builds.
+    fn doubt_values(&mut self, charts: &[PathBuf], roots: &[Root], scripts: &[PathBuf]) {
+        let data = Vec::from_iter(self.files.iter().filter(|file| file.content.is_err()).map(|file| &file.path));
+        let unread =
+            Vec::from_iter(data.iter().filter(|path| !self.rest.covered.contains(**path)).map(|it| it.as_path()));
+        let scripts = Vec::from_iter(scripts.iter().map(canonical).chain(data.into_iter().cloned()));
+        let candidates = Vec::from_iter(charts.iter().map(|directory| {
+            let own = Vec::from_iter(roots.iter().filter(|root| root.file == directory.join("Chart.yaml")));
+            let objects = own.iter().flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
+            let is_undeployed = !own.is_empty() && own.iter().all(|root| !root.is_named);
+            unknown_values::Candidate {
+                directory,
+                defaults: is_undeployed.then(|| objects.map(|it| &it.value).collect()),
             }
-        }
+        }));
+        let mut doubts = Build::default();
+        unknown_values::report(self.context, &candidates, &unread, &scripts, &mut doubts);
+        self.rest.append(doubts);
     }
 
     /// Reports the components, patches and values files that nothing uses. They are not complete objects.

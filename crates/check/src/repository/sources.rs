@@ -440,6 +440,11 @@ impl<'a> Declared<'a> {
             self.deployer.doubt = self.deployer.doubt.max(Some(Doubt::GuessedSource));
         }
         let mut is_exact = flux.has_repository_files(references, &context.names);
+        // An artifact can have any directory at its root, so a path that leads to the deployer itself proves little.
+        let is_own_directory = paths::canonical(flux.manifest.file()).starts_with(&directory);
+        if !is_exact && artifact.is_none() && is_own_directory && context.names.is_guessed_root(&ignore.root) {
+            self.build.opaque(Opaque::Source, Vec::new());
+        }
         match artifact {
             Some(artifact) if artifact.keeps_layout(&path, &ignore.root, &directory) => ignore.copied = artifact.rules,
             Some(_) => {

@@ -6,7 +6,7 @@ use super::{Build, Chart, Context, paths};
 use crate::coverage::Gap;
 use crate::field;
 use crate::finding::{Finding, Severity};
-use crate::input::{files, type_of};
+use crate::input::files;
 use crate::inventory::Opaque;
 use std::path::{Path, PathBuf};
 
@@ -59,47 +59,18 @@ pub(super) fn is_incomplete(chart: &Path) -> bool {
         && templates.iter().any(|text| text.contains(".Values"))
 }
 
-/// Returns whether the templates of a chart can render a claim.
-pub(super) fn declares_claims(chart: &Path) -> bool {
-    let declares = |text: String| text.contains("kind: PersistentVolumeClaim") || text.contains("volumeClaimTemplates");
-    templates(chart).any(declares)
-}
-
-/// Returns whether the templates of a chart declare a claim, although none of its rendered objects does.
-pub(super) fn hides_claims<'a>(chart: &Path, mut objects: impl Iterator<Item = &'a object::Value>) -> bool {
-    declares_claims(chart)
-        && !objects
-            .any(|it| type_of(it).2 == "PersistentVolumeClaim" || it.at(&["spec", "volumeClaimTemplates"]).is_some())
-}
-
-/// Returns the files that are outside any chart, with their top-level keys.
-pub(super) fn keys_outside_charts<'a>(files: impl Iterator<Item = &'a Path>) -> Vec<(&'a Path, Vec<String>)> {
-    let outside = files.filter(|file| !file.ancestors().any(|directory| directory.join("Chart.yaml").is_file()));
-    outside.map(|file| (file, entries(&helm::read(file), &[]).map(|(key, _)| key.to_owned()).collect())).collect()
-}
-
-/// Returns the files in which most keys are values of a chart.
-pub(super) fn possible_values<'a>(chart: &Path, files: &[(&'a Path, Vec<String>)]) -> Vec<&'a Path> {
-    let defaults = helm::read(&chart.join("values.yaml"));
-    let read = Vec::from_iter(templates(chart).flat_map(|text| Vec::from_iter(value_paths(&text))));
-    let is_value =
-        |key: &str| defaults.get(key).is_some() || read.iter().any(|path| path.starts_with(&format!(".{key}.")));
-    let fits = |keys: &[String]| !keys.is_empty() && 2 * keys.iter().filter(|key| is_value(key)).count() >= keys.len();
-    files.iter().filter(|(_, keys)| fits(keys)).map(|(file, _)| *file).collect()
-}
-
 /// Returns whether the `values.yaml` of a chart is missing or empty.
 pub(super) fn lacks_defaults(chart: &Path) -> bool {
     entries(&helm::read(&chart.join("values.yaml")), &[]).next().is_none()
 }
 
 /// Returns the paths that follow `.Values` in a template, such as `.image.tag.`, or `.` for all values.
-fn value_paths(template: &str) -> impl Iterator<Item = String> {
+pub(super) fn value_paths(template: &str) -> impl Iterator<Item = String> {
     let is_part = |c: &char| c.is_alphanumeric() || ['_', '.'].contains(c);
     template.split(".Values").skip(1).map(move |rest| rest.chars().take_while(is_part).chain(['.']).collect())
 }
 
-fn templates(chart: &Path) -> impl Iterator<Item = String> {
+pub(super) fn templates(chart: &Path) -> impl Iterator<Item = String> {
     paths::expand(chart, "templates/**/*").into_iter().flat_map(std::fs::read_to_string)
 }
 

@@ -245,13 +245,18 @@ impl<'a> Check<'a> {
         let old_keys: HashSet<usize> =
             entries.iter().zip(old_keys).filter(|(_, is_old)| *is_old).map(|(entry, _)| entry.index).collect();
         findings.extend(locate(entries, judged, settings.reviews.then_some(&old_keys)));
+        // An object without a schema that is not reported must not count as validated.
+        let count_unchecked =
+            |findings: &[Finding]| findings.iter().filter(|it| it.severity == Severity::Unchecked).count();
+        let unchecked = count_unchecked(&findings);
         self.unrelated.remove(&mut findings, &mut effects, &input.manifests);
+        let unreported = unchecked - count_unchecked(&findings);
         self.relocate(&mut findings, &mut effects.changes);
         let definitions = input.manifests.iter().filter(|manifest| is_crd(&manifest.value)).count();
         let outcome = Outcome {
             files: input.files,
             definitions,
-            objects: input.manifests.len() - definitions,
+            objects: (input.manifests.len() - definitions).saturating_sub(unreported),
             findings,
             failing,
         };

@@ -293,6 +293,24 @@ fn a_new_cluster_does_not_get_the_history_of_another() {
 }
 
 #[test]
+#[ignore = "needs helm"]
+fn each_environment_of_a_chart_keeps_its_cluster() {
+    let template =
+        APPLICATION.replace("name: prod", "name: in-cluster").replace("path: apps", "path: 'apps/{{ .Values.env }}'");
+    let files = [
+        CHART,
+        (TEMPLATE, &template),
+        ("chart/values.yaml", "env: dev"),
+        ("chart/values-prod.yaml", "env: prod"),
+        ("apps/dev/a.yaml", CONFIG_MAP),
+        ("apps/prod/a.yaml", CLAIM),
+    ];
+    assert_eq!(outcome(&compare_path("", &files, &files)), [""; 0]);
+    let shrunk = CLAIM.replace("1Gi", "1Mi");
+    expect(&compare_path("", &files, &[&files[..], &[("apps/prod/a.yaml", &shrunk)]].concat()), "less than", true);
+}
+
+#[test]
 fn a_removed_cluster_does_not_become_the_remaining_one() {
     let [prod, stage] = ["prod", "stage"].map(|name| FLUX.replace("./apps", &format!("./{name}")));
     let old = [

@@ -151,6 +151,37 @@ fn a_script_may_install_a_chart_with_other_values() {
 }
 
 #[test]
+#[ignore = "needs helm"]
+fn a_file_that_no_release_reads_may_have_the_values_of_a_chart() {
+    let [template, known] = [optional_claim(), application("dev", "path: chart")];
+    let generator = format!("{{{{ if .Values.persistent }}}}\n{APPLICATION}{{{{ end }}}}");
+    let subchart = [
+        ("chart/charts/db/Chart.yaml", "{apiVersion: v2, name: db, version: 1.0.0}"),
+        ("chart/charts/db/templates/a.yaml", &template),
+    ];
+    let script = ("deploy.sh", "helm upgrade shop chart -f env/prod.yaml");
+    let cases: [(&Files, &str, &str, bool); 7] = [
+        (&[(TEMPLATE, &generator)], "env/prod.yaml", "persistent: V", true),
+        (&[(TEMPLATE, &template)], "chart/env/prod.yaml", "persistent: V", true),
+        (&[(TEMPLATE, &template), ("argo.yaml", &known)], "chart/env/prod.yaml", "persistent: V", true),
+        (&[(TEMPLATE, &template), ("argo.yaml", &known)], "chart/ci/prod.yaml", "persistent: V", false),
+        (&[(TEMPLATE, &template), ("argo.yaml", &known)], "env/prod.yaml", "persistent: V", false),
+        (&[(TEMPLATE, &template), ("argo.yaml", &known), script], "env/prod.yaml", "{persistent: V, a: 1, b: 1}", true),
+        (&subchart, "env/prod.yaml", "db: {persistent: V}", true),
+    ];
+    for (more, file, values, is_unknown) in cases {
+        let [old, new] = ["true", "false"].map(|value| values.replace('V', value));
+        let files = [&[REMOTES, CHART, ("chart/values.yaml", VALUES), (file, &old)], more].concat();
+        let report = review(&files, &[(file, &new)]);
+        assert_eq!(
+            severities(&report, "not compared").contains(&"warning".to_owned()),
+            is_unknown,
+            "{more:?}: {report}"
+        );
+    }
+}
+
+#[test]
 fn an_assignment_in_a_rejected_name_is_masked() {
     let invalid = DEPLOYMENT.replace("image: web", "image: web, env: [{name: DB_PASSWORD=swordfish}]");
     let report = review(&[("a.yaml", DEPLOYMENT)], &[("a.yaml", &invalid)]);

@@ -927,3 +927,19 @@ fn the_warnings_about_an_accepted_object_are_notes() {
     assert!(repository.review("--strict", 1, &["add Endpoints/a/b"]).contains("deprecated"));
     repository.review("--strict --accept Endpoints/a/b", 0, &["add Endpoints/a/b (accepted)"]);
 }
+
+#[test]
+fn a_second_cluster_does_not_get_the_previous_objects_of_the_first() {
+    let root = |name: &str| argo("shop", &format!("source: {{repoURL: git, path: apps/{name}}}, {LOCAL}"));
+    let repository = Repository::new(&[
+        ("old/clusters/prod/a.yaml", &root("prod")),
+        ("old/apps/prod/a.yaml", &claim("2Gi")),
+        ("new/clusters/prod/a.yaml", &root("prod")),
+        ("new/apps/prod/a.yaml", &claim("1Gi")),
+        ("new/clusters/dev/a.yaml", &root("dev")),
+        ("new/apps/dev/a.yaml", &claim("2Gi")),
+    ]);
+    let output = repository.command(PROGRAM).args(["check", "--previous", "old", "new"]).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(text.lines().any(|line| line.starts_with("new/apps/prod/a.yaml") && line.contains("less than")), "{text}");
+}
