@@ -216,7 +216,12 @@ impl Deployer {
 
     /// Returns whether a setting, or a map that would contain it, has a value that only the cluster knows.
     pub(super) fn is_unknown(&self, path: &[&str]) -> bool {
-        self.may_lack_values || self.unknown_patch.is_some() || is_unknown_at(&self.object, path)
+        self.has_unknown_settings() || is_unknown_at(&self.object, path)
+    }
+
+    /// Returns whether any of its settings can differ from those that were built.
+    pub fn has_unknown_settings(&self) -> bool {
+        self.may_lack_values || self.unknown_patch.is_some()
     }
 
     /// Returns whether a setting is true or unknown. Use it for each setting that enables a deletion.

@@ -204,6 +204,13 @@ fn apply_rules(diagnostic: &Diagnostic, facts: &Facts) -> Option<Judgement> {
             None => with(severity, facts.patch_remedy(diagnostic)),
             doubt => Some(Judgement::of(severity, doubt)),
         },
+        (_, Cause::Recreated)
+            if settings.reviews
+                && deployer.has_unknown_settings()
+                && !is_accepted(settings, manifest, &deployer.site) =>
+        {
+            with(Severity::Warning, Some("the settings of its deployer are unknown, and without force the sync fails"))
+        }
         (_, Cause::UnknownUpdate) if settings.reviews => {
             with(Severity::Warning, Some("the update may be rejected unless the value stays the same"))
         }

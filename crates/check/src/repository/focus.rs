@@ -1,10 +1,13 @@
 //! Reads a work tree of which the user has named only a part. A deployer in any directory can apply or patch that part,
 //! so both revisions are read whole.
 
-use super::paths::Names;
+use super::fields::list;
+use super::paths::{Names, clean};
 use super::{Context, Sources, read_current, snapshot};
 use crate::input::files;
 use crate::inventory::Inventory;
+use object::{Value, yaml};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Returns the previous and the current revision of a work tree. `read_previous` reads the counterparts of some sources.
@@ -26,22 +29,39 @@ pub fn read_revisions<E>(
     read(&Sources { unused, included, ..sources.clone() })
 }
 
-/// Returns the files of the kustomizations and the charts that the user has asked for, but that are only built as a part
-/// of something else, which can override any of their fields. The user has asked for a named chart, and for a
-/// kustomization in a named path that no cluster gets.
+/// Returns the files of the kustomizations and the charts that the user has asked for, but that a revision only builds as a
+/// part of something else, which can override any of their fields. The user has asked for a named chart, and for a
+/// kustomization that no cluster gets, unless it is only a base of another one in a named path.
 fn included_roots(revisions: &[Inventory; 2]) -> Vec<PathBuf> {
     let focus = Vec::from_iter(revisions.iter().flat_map(|revision| &revision.focus));
+    let is_named = |file: &Path| focus.iter().any(|named| file.starts_with(named));
+    let all = revisions.iter().flat_map(|revision| revision.files.keys());
+    let candidates = BTreeSet::from_iter(all.filter(|file| !files::is_plain(file) && is_named(file)));
     let is_included = |file: &&PathBuf| {
-        let deployers = revisions.iter().flat_map(|revision| &revision.deployers);
-        let readers = Vec::from_iter(deployers.filter(|deployer| deployer.has_read(file)));
-        let is_wanted = match files::name(file) {
-            "Chart.yaml" => focus.iter().any(|named| Some(named.as_path()) == file.parent()),
-            _ => readers.iter().all(|reader| !reader.site.is_cluster),
+        let readers = revisions.each_ref().map(|it| Vec::from_iter(it.deployers.iter().filter(|it| it.has_read(file))));
+        let is_root = readers.each_ref().map(|all| all.iter().any(|reader| reader.root_file.as_ref() == Some(file)));
+        let is_wanted = match focus.iter().any(|named| Some(named.as_path()) == file.parent()) {
+            is_own_directory if files::name(file) == "Chart.yaml" => is_own_directory,
+            is_own_directory => {
+                let is_base = || candidates.iter().any(|other| includes(revisions, other, file));
+                readers.iter().flatten().all(|reader| !reader.site.is_cluster)
+                    && (is_own_directory || is_root.contains(&true) || !is_base())
+            }
         };
-        is_wanted && !readers.is_empty() && readers.iter().all(|reader| reader.root_file.as_ref() != Some(file))
+        is_wanted && readers.iter().zip(is_root).any(|(all, is_root)| !all.is_empty() && !is_root)
     };
-    let files = revisions.iter().flat_map(|revision| revision.files.keys()).filter(|file| !files::is_plain(file));
-    files.filter(|file| focus.iter().any(|named| file.starts_with(named))).filter(is_included).cloned().collect()
+    candidates.iter().copied().filter(is_included).cloned().collect()
+}
+
+/// Returns whether a kustomization file lists the directory of another one.
+fn includes(revisions: &[Inventory; 2], overlay: &Path, base: &Path) -> bool {
+    let texts = revisions.iter().filter_map(|revision| revision.files.get(overlay)?.text.as_ref());
+    texts.flat_map(|text| yaml::parse(text.as_bytes())).any(|content| {
+        let entries = ["bases", "resources"].into_iter().flat_map(|key| list(&content, &[key]));
+        entries
+            .filter_map(Value::as_str)
+            .any(|entry| Some(&*clean(&overlay.with_file_name("").join(entry))) == base.parent())
+    })
 }
 
 /// Returns those of the user's paths that have leftovers, and in which neither revision deploys anything.

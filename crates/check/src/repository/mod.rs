@@ -30,6 +30,7 @@ mod reach;
 mod references;
 mod roots;
 mod scopes;
+mod scripts;
 mod snapshot;
 mod source_paths;
 mod sources;

@@ -5,6 +5,7 @@
 use super::deployments::Deployments;
 use super::helm::{self, Release};
 use super::paths::canonical;
+use super::scripts::Script;
 use super::sources::{Overlay, Source, Written, tool_of};
 use super::{Build, Built, Context, clusters, flux, standalone, unknown_values};
 use crate::finding::Severity;
@@ -70,8 +71,10 @@ pub(super) fn follow<'a>(
     let charts: Vec<PathBuf> = charts.collect();
 
     let (candidates, other_charts) = search.candidates(&loose, overlays, &charts);
-    let (entry_points, others) = candidates.into_iter().partition(|candidate| candidate.root.tool.is_some());
+    let (entry_points, mut others): (Vec<_>, Vec<_>) = candidates.into_iter().partition(|it| it.root.tool.is_some());
     search.follow(entry_points);
+    let scripts = if context.sources.reviews { search.scripts(selection) } else { Vec::new() };
+    search.name_applied(&mut others, &scripts);
     search.follow(others);
     let covered = search.deployments.covered();
     let unbuilt = loose.iter().filter(|file| !covered.contains(&file.path));
@@ -88,7 +91,7 @@ pub(super) fn follow<'a>(
     search.rest.covered.extend(clusters::covered(&roots, &search.deployments.nodes));
     search.skip_unused(&components, &patches, &charts);
     if context.sources.reviews && !charts.is_empty() {
-        search.doubt_values(&charts, &roots, &selection.scripts);
+        search.doubt_values(&charts, &roots, &scripts);
     }
     roots.extend(search.read_remaining(&loose, &roots));
     clusters::assemble(context, files, roots, search.deployments, search.rest)
@@ -119,18 +122,10 @@ impl<'a> Search<'a> {
         for file in loose.iter().filter(|file| file.manifests().iter().any(deploys)) {
             candidates.push(self.file_candidate(file, declared_tool(context, file)));
         }
-        let named = overlays.iter().filter(|overlay| context.names.is_named(&overlay.directory));
-        let bases: HashSet<PathBuf> = match context.sources.included.is_empty() {
-            true => HashSet::new(),
-            false => named
-                .flat_map(|it| it.plan.inputs.iter().filter(|input| input.parent() != Some(&it.directory)))
-                .cloned()
-                .collect(),
-        };
         for overlay in overlays {
             let Some(file) = super::plan::kustomization_file(&overlay.directory).map(canonical) else { continue };
             let tools = declaring.iter().filter(|(path, _)| overlay.plan.inputs.contains(*path)).map(|(_, tool)| *tool);
-            let is_named = context.is_included_root(&file) && !bases.contains(&file);
+            let is_named = context.is_included_root(&file);
             let root = Root { file, tool: tools.min_by_key(|tool| *tool != Tool::Flux), is_named, ..Root::default() };
             let deployer = Deployer::root(&context.names.of(&overlay.directory));
             candidates.push(Candidate { root, deployer, source: Source::Overlay(Box::new(overlay)) });
@@ -261,12 +256,28 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Returns the files that may deploy something. A pipeline is a data file.
+    fn scripts(&self, selection: &Selection) -> Vec<Script> {
+        let data = self.files.iter().filter(|file| file.content.is_err()).map(|file| file.path.clone());
+        let files = selection.scripts.iter().map(canonical).chain(data);
+        files.filter_map(|file| Script::read(self.context, &file)).collect()
+    }
+
+    /// Makes a root of each kustomization that a script applies and that no cluster gets, even if an overlay includes it.
+    fn name_applied(&self, candidates: &mut [Candidate], scripts: &[Script]) {
+        let applied: HashSet<PathBuf> = scripts.iter().flat_map(Script::applied_directories).collect();
+        let covered = if applied.is_empty() { HashSet::new() } else { self.deployments.covered() };
+        for Candidate { root, source, .. } in candidates {
+            let is_applied = matches!(source, Source::Overlay(overlay) if applied.contains(&overlay.directory));
+            root.is_named |= is_applied && !covered.contains(&root.file);
+        }
+    }
+
     /// Records the charts that may be installed with other values than those of their builds.
-    fn doubt_values(&mut self, charts: &[PathBuf], roots: &[Root], scripts: &[PathBuf]) {
+    fn doubt_values(&mut self, charts: &[PathBuf], roots: &[Root], scripts: &[Script]) {
         let data = Vec::from_iter(self.files.iter().filter(|file| file.content.is_err()).map(|file| &file.path));
         let unread =
             Vec::from_iter(data.iter().filter(|path| !self.rest.covered.contains(**path)).map(|it| it.as_path()));
-        let scripts = Vec::from_iter(scripts.iter().map(canonical).chain(data.into_iter().cloned()));
         let candidates = Vec::from_iter(charts.iter().map(|directory| {
             let own = Vec::from_iter(roots.iter().filter(|root| root.file == directory.join("Chart.yaml")));
             let objects = own.iter().flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
@@ -277,7 +288,7 @@ impl<'a> Search<'a> {
             }
         }));
         let mut doubts = Build::default();
-        unknown_values::report(self.context, &candidates, &unread, &scripts, &mut doubts);
+        unknown_values::report(self.context, &candidates, &unread, scripts, &mut doubts);
         self.rest.append(doubts);
     }
 

@@ -1,19 +1,20 @@
 //! Finds the local charts that may be installed with values which no build has, and the files that may have those values.
 
 use super::fields::{entries, list, text};
+use super::scripts::Script;
 use super::{Build, Context, helm, paths, standalone};
-use crate::input::{files, type_of};
+use crate::input::{files, is_namespaced, type_of};
 use crate::inventory::Opaque;
-use object::Value;
+use crate::review::loss::is_at_stake;
+use object::{Value, map};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+const CLAIM: &str = "PersistentVolumeClaim";
 /// The most that is read of a packed dependency.
 const MAX_UNPACKED: u64 = 64 << 20;
-/// The words with which a script, a pipeline, Terraform or Ansible installs a chart.
-const INSTALLATIONS: [&str; 4] = ["helm_release", "helm install", "helm upgrade", "chart_ref"];
 /// The directories of a chart that have no values of a real release.
 const OTHER_DIRECTORIES: [&str; 5] = ["charts", "ci", "crds", "templates", "tests"];
 
@@ -25,29 +26,29 @@ pub(super) struct Candidate<'a> {
 }
 
 /// Makes the edits of these charts and of their possible values unknown. `unread` are the data files that no build has
-/// read, and `scripts` the files that may install a chart. All paths are canonical.
+/// read. All paths are canonical.
 pub(super) fn report(
     context: &Context<'_>,
     charts: &[Candidate],
     unread: &[&Path],
-    scripts: &[PathBuf],
+    scripts: &[Script],
     build: &mut Build,
 ) {
-    let installers = Vec::from_iter(scripts.iter().map(|script| installed_paths(context, script)));
     let keys_of = |file: &Path| Vec::from_iter(entries(&helm::read(file), &[]).map(|(key, _)| key.to_owned()));
     let unread_keys = LazyCell::new(|| Vec::from_iter(unread.iter().map(|file| (*file, keys_of(file)))));
     for Candidate { directory: chart, defaults } in charts {
         let is_listed = !context.values_of(chart).is_empty()
             || context.sources.charts.iter().any(|listed| paths::canonical(&listed.path) == *chart);
-        let installers = Vec::from_iter(installers.iter().filter(|named| named.contains(*chart)));
+        let installers = Vec::from_iter(scripts.iter().filter(|script| script.installs(chart)));
+        let named = BTreeSet::from_iter(installers.iter().flat_map(|script| script.files()));
         let is_scripted = !is_listed && !installers.is_empty();
-        let has_claims = LazyCell::new(|| declares_claims(chart, 0));
-        let may_hold_data = LazyCell::new(|| *has_claims || standalone::is_generator(chart));
+        let kinds = LazyCell::new(|| data_kinds(chart, 0));
+        let may_hold_data = LazyCell::new(|| !kinds.is_empty() || standalone::is_generator(chart));
         let own_keys = LazyCell::new(|| top_level_keys(chart));
         let may_be_values = |(file, keys): &&(&Path, Vec<String>)| {
             let shared = || keys.iter().filter(|key| own_keys.contains(*key)).count();
             match file.strip_prefix(chart) {
-                _ if installers.iter().any(|named| named.contains(*file)) => true,
+                _ if named.contains(*file) => true,
                 Ok(inner) => {
                     !OTHER_DIRECTORIES.iter().any(|it| inner.starts_with(it)) && shared() > 0 && *may_hold_data
                 }
@@ -58,13 +59,14 @@ pub(super) fn report(
             }
         };
         let mut inputs = Vec::from_iter(unread_keys.iter().filter(may_be_values).map(|(file, _)| *file));
-        let hides_claims = |objects: &Vec<&Value>| !objects.iter().copied().any(is_claim) && *has_claims;
+        let hides_data = |objects: &Vec<&Value>| kinds.iter().any(|kind| objects.iter().all(|it| kind_of(it) != kind));
         if is_scripted && *may_hold_data {
-            // The script can combine a known values file with others.
-            let named =
-                installers.iter().copied().flatten().filter(|file| unread.contains(&file.as_path()) || is_values(file));
-            inputs.extend(named.map(PathBuf::as_path).chain([*chart]));
-        } else if defaults.as_ref().is_some_and(|objects| !inputs.is_empty() || hides_claims(objects)) {
+            // The script can set values itself, and can combine a known values file with others.
+            let scripts = installers.iter().map(|script| &script.file);
+            inputs.extend(
+                named.iter().filter(|file| is_values(file)).chain(scripts).map(PathBuf::as_path).chain([*chart]),
+            );
+        } else if defaults.as_ref().is_some_and(|objects| !inputs.is_empty() || hides_data(objects)) {
             inputs.push(chart);
         } else if !*may_hold_data {
             continue;
@@ -77,49 +79,52 @@ pub(super) fn report(
     }
 }
 
-/// Returns the charts and the YAML files that a script names, if it installs any chart.
-fn installed_paths(context: &Context<'_>, script: &Path) -> BTreeSet<PathBuf> {
-    let text = std::fs::read_to_string(script).unwrap_or_default();
-    if !INSTALLATIONS.iter().any(|sign| text.contains(sign)) {
-        return BTreeSet::new();
-    }
-    // A variable at the start of a path usually names a directory above the script.
-    let words = text.split(|c: char| c.is_whitespace() || "\"'=,})".contains(c)).filter(|word| !word.is_empty());
-    let written = BTreeSet::from_iter(words.map(|word| match word.split_once('/') {
-        Some((first, rest)) if first.is_empty() || first.starts_with('$') => rest,
-        _ => word,
-    }));
-    let directories = context.names.possible_roots(&script.display().to_string());
-    let named = directories.iter().flat_map(|directory| written.iter().map(|word| directory.join(word)));
-    let is_input = |path: &PathBuf| path.join("Chart.yaml").is_file() || files::has_extension(path, &["yaml", "yml"]);
-    named.filter(is_input).flat_map(|path| path.canonicalize()).collect()
-}
-
 fn is_values(file: &Path) -> bool {
     file.is_file() && helm::read(file).get("apiVersion").is_none()
 }
 
-fn is_claim(object: &Value) -> bool {
-    type_of(object).2 == "PersistentVolumeClaim" || object.at(&["spec", "volumeClaimTemplates"]).is_some()
+/// Returns the kind of an object, or [`CLAIM`] if it has claim templates.
+fn kind_of(object: &Value) -> &str {
+    if object.at(&["spec", "volumeClaimTemplates"]).is_some() { CLAIM } else { type_of(object).2 }
 }
 
-/// Returns whether a chart or one of its local dependencies can render a claim.
-fn declares_claims(chart: &Path, depth: usize) -> bool {
+/// Returns the kinds of the claims and of the custom resources with data that a chart or its local dependencies can render.
+fn data_kinds(chart: &Path, depth: usize) -> BTreeSet<String> {
     const MAX_DEPTH: usize = 4;
-    let declares = |text: &str| text.contains("kind: PersistentVolumeClaim") || text.contains("volumeClaimTemplates");
-    let has_claims = |dependency: &PathBuf| {
-        if dependency.join("Chart.yaml").is_file() {
-            return depth < MAX_DEPTH && declares_claims(dependency, depth + 1);
+    let of_dependency = |dependency: &PathBuf| {
+        if dependency.join("Chart.yaml").is_file() && depth < MAX_DEPTH {
+            return data_kinds(dependency, depth + 1);
         }
-        let Some(archive) = files::has_extension(dependency, &["tgz"]).then(|| std::fs::File::open(dependency)) else {
-            return false;
-        };
+        if !files::has_extension(dependency, &["tgz"]) {
+            return BTreeSet::new();
+        }
         let mut content = Vec::new();
-        let read = archive.and_then(|it| flate2::read::GzDecoder::new(it).take(MAX_UNPACKED).read_to_end(&mut content));
-        read.is_err() || declares(&String::from_utf8_lossy(&content))
+        let archive = std::fs::File::open(dependency).map(|file| flate2::read::GzDecoder::new(file).take(MAX_UNPACKED));
+        match archive.and_then(|mut archive| archive.read_to_end(&mut content)) {
+            Ok(_) => kinds_in(&String::from_utf8_lossy(&content)),
+            Err(_) => [CLAIM.to_owned()].into(),
+        }
     };
-    standalone::templates(chart).any(|text| declares(&text))
-        || paths::children(&chart.join("charts")).iter().chain(&helm::indirect_inputs(chart)).any(has_claims)
+    let dependencies = [paths::children(&chart.join("charts")), Vec::from_iter(helm::indirect_inputs(chart))].concat();
+    standalone::templates(chart)
+        .flat_map(|text| kinds_in(&text))
+        .chain(dependencies.iter().flat_map(of_dependency))
+        .collect()
+}
+
+/// Like [`data_kinds`], for the text of some templates.
+fn kinds_in(text: &str) -> BTreeSet<String> {
+    let has_claims = text.contains("kind: PersistentVolumeClaim") || text.contains("volumeClaimTemplates");
+    let custom = text.split("\n---").filter_map(|document| {
+        let field = |key: &str| {
+            Some(document.lines().find_map(|line| line.strip_prefix(key))?.trim().trim_matches(['"', '\'']))
+        };
+        let (version, kind) =
+            field("apiVersion:").zip(field("kind:")).filter(|(a, b)| !a.contains("{{") && !b.contains("{{"))?;
+        let stub = Value::from(map! { "apiVersion" => version, "kind" => kind });
+        (is_namespaced(&stub).is_none() && is_at_stake(&stub)).then_some(kind)
+    });
+    custom.chain(has_claims.then_some(CLAIM)).map(str::to_owned).collect()
 }
 
 /// Returns the keys that a values file of a chart can have at its top.

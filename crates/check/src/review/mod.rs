@@ -115,6 +115,7 @@ impl Change {
 
 /// Returns whether a value of `--accept` names an object.
 pub(crate) fn names(accepted: &str, object: &str, cluster: &str) -> bool {
+    let [accepted, object] = [accepted, object].map(|name| name.trim_start_matches("./"));
     accepted == object || accepted.strip_prefix(object).and_then(|rest| rest.strip_prefix('@')) == Some(cluster)
 }
 

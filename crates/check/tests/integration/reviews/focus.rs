@@ -307,7 +307,23 @@ fn each_environment_of_a_chart_keeps_its_cluster() {
     ];
     assert_eq!(outcome(&compare_path("", &files, &files)), [""; 0]);
     let shrunk = CLAIM.replace("1Gi", "1Mi");
-    expect(&compare_path("", &files, &[&files[..], &[("apps/prod/a.yaml", &shrunk)]].concat()), "less than", true);
+    let report = compare_path("", &files, &[&files[..], &[("apps/prod/a.yaml", &shrunk)]].concat());
+    assert_eq!(severities(&report, "less than"), ["warning"], "{report}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_overlay_stays_a_root_below_another() {
+    let prod = [("prod/a.yaml", CLAIM), ("prod/kustomization.yaml", "{resources: [a.yaml], namespace: shop}")];
+    let canary = [("canary/kustomization.yaml", "{resources: [../prod], namespace: canary}")];
+    let moved = [("prod/kustomization.yaml", "{resources: [a.yaml], namespace: store}")];
+    expect(&compare_path("prod", &prod, &[&prod[..], &canary].concat()), "data loss", false);
+    let report = compare_path("prod", &[&prod[..], &canary].concat(), &[&prod[..], &moved].concat());
+    expect(&report, "PersistentVolumeClaim/shop/data", true);
+    for (command, is_root) in [("kubectl apply -k prod", true), ("kustomize build prod | kubectl diff -f -", false)] {
+        let files = [&prod[..], &canary, &[("deploy.sh", command)]].concat();
+        expect(&compare_path("", &files, &[&files[..], &moved].concat()), "data loss", is_root);
+    }
 }
 
 #[test]

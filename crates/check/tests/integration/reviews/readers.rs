@@ -140,6 +140,8 @@ fn a_script_may_install_a_chart_with_other_values() {
         (("infra/main.tf", &terraform.replace("chart", "other")), false),
         (("bin/deploy.sh", "helm upgrade --install shop $ROOT/chart -f prod.yaml"), true),
         ((".github/workflows/a.yaml", "jobs: {a: {steps: [{run: helm upgrade shop ./chart --wait}]}}"), true),
+        (("a.sh", "cd x; helm -n prod secrets \\\n upgrade shop chart"), true),
+        (("skaffold.yaml", "manifests: {helm: {releases: [{chartPath: chart, name: a}]}}"), true),
         (("Makefile", "lint:\n\thelm lint chart"), false),
     ] {
         let files =
@@ -160,7 +162,11 @@ fn a_file_that_no_release_reads_may_have_the_values_of_a_chart() {
         ("chart/charts/db/templates/a.yaml", &template),
     ];
     let script = ("deploy.sh", "helm upgrade shop chart -f env/prod.yaml");
-    let cases: [(&Files, &str, &str, bool); 7] = [
+    let database =
+        "{{ if .Values.persistent }}\napiVersion: example.com/v1\nkind: Database\nmetadata: {name: a}\n{{ end }}";
+    let cases: [(&Files, &str, &str, bool); 9] = [
+        (&[(TEMPLATE, database), ("argo.yaml", &known), script], "env/prod.yaml", "persistent: V", true),
+        (&[(TEMPLATE, &template), ("argo.yaml", &known)], "a.sh", "helm upgrade a chart --set persistent=V", true),
         (&[(TEMPLATE, &generator)], "env/prod.yaml", "persistent: V", true),
         (&[(TEMPLATE, &template)], "chart/env/prod.yaml", "persistent: V", true),
         (&[(TEMPLATE, &template), ("argo.yaml", &known)], "chart/env/prod.yaml", "persistent: V", true),
