@@ -10,6 +10,9 @@ use std::path::{Path, PathBuf};
 /// The names of a kustomization file.
 pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
+/// The extensions of the files that can deploy something. So can one without an extension, such as a Jenkinsfile.
+const SCRIPTS: [&str; 9] = ["bash", "groovy", "hcl", "mk", "ps1", "py", "sh", "tf", "tofu"];
+
 /// The contents of the user's paths.
 #[derive(Default)]
 pub(crate) struct Selection {
@@ -182,8 +185,7 @@ impl Walk<'_> {
                 name if is_data || KUSTOMIZATIONS.contains(&name) => self.file(path, true),
                 _ if extension == "jsonnet" || extension == "libsonnet" => self.found.jsonnet.push(path),
                 _ if extension == "gotmpl" => self.found.templates.push(path),
-                "Makefile" | "Justfile" | "justfile" => self.found.scripts.push(path),
-                _ if has_extension(&path, &["bash", "hcl", "mk", "sh", "tf", "tofu"]) => self.found.scripts.push(path),
+                name if !name.contains('.') || has_extension(&path, &SCRIPTS) => self.found.scripts.push(path),
                 _ => {}
             }
         }

@@ -265,10 +265,10 @@ impl<'a> Search<'a> {
 
     /// Makes a root of each kustomization that a script applies and that no cluster gets, even if an overlay includes it.
     fn name_applied(&self, candidates: &mut [Candidate], scripts: &[Script]) {
-        let applied: HashSet<PathBuf> = scripts.iter().flat_map(Script::applied_directories).collect();
-        let covered = if applied.is_empty() { HashSet::new() } else { self.deployments.covered() };
+        let covered = if scripts.is_empty() { HashSet::new() } else { self.deployments.covered() };
         for Candidate { root, source, .. } in candidates {
-            let is_applied = matches!(source, Source::Overlay(overlay) if applied.contains(&overlay.directory));
+            let is_applied =
+                matches!(source, Source::Overlay(overlay) if scripts.iter().any(|it| it.applies(&overlay.directory)));
             root.is_named |= is_applied && !covered.contains(&root.file);
         }
     }

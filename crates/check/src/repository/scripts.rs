@@ -8,6 +8,10 @@ use std::path::{Path, PathBuf};
 /// The keys with which Terraform, Ansible and Skaffold install a chart.
 const INSTALLATIONS: [&str; 3] = ["helm_release", "chart_ref", "chartPath"];
 
+/// The directories beside those of the environments, which a variable does not select.
+const SHARED: [&str; 3] = ["base", "bases", "common"];
+const MAX_SIZE: u64 = 1 << 20;
+
 /// A file that may deploy something.
 pub(super) struct Script {
     /// Its canonical path.
@@ -21,27 +25,59 @@ pub(super) struct Script {
 impl Script {
     /// Reads a canonical file, unless it mentions no tool.
     pub fn read(context: &Context<'_>, file: &Path) -> Option<Script> {
+        // A file without an extension can be a pipe, a program or the repository's README.
+        let is_small = file.metadata().is_ok_and(|it| it.is_file() && it.len() <= MAX_SIZE);
+        if !is_small || files::name(file).starts_with("README") {
+            return None;
+        }
         let text = std::fs::read_to_string(file).ok()?.replace("\\\n", " ");
-        ["helm", "kubectl"].iter().chain(&INSTALLATIONS).any(|word| text.contains(word)).then(|| Script {
-            file: file.to_owned(),
-            directories: context.names.possible_roots(&file.display().to_string()),
-            text,
+        ["helm", "HELM", "kubectl", "KUBECTL"].iter().chain(&INSTALLATIONS).any(|word| text.contains(word)).then(|| {
+            Script {
+                file: file.to_owned(),
+                directories: context.names.possible_roots(&file.display().to_string()),
+                text,
+            }
         })
     }
 
     /// Returns whether it may install a local chart.
     pub fn installs(&self, chart: &Path) -> bool {
-        let is_command = |line: &str| {
-            words(line).skip_while(|word| *word != "helm").any(|word| ["install", "upgrade"].contains(&word))
+        let applies = self.has_word(&["apply"]);
+        let is_command = |line: &&str| {
+            let mut arguments = words(line).skip_while(|word| !word.to_lowercase().ends_with("helm"));
+            arguments.any(|word| ["install", "upgrade"].contains(&word) || applies && word == "template")
         };
-        let parent = chart.parent().map_or("", files::name);
-        let is_chart = |word: &str| match word.trim_end_matches('/').rsplit_once('/') {
-            Some((directory, name)) if name.starts_with('$') => directory.rsplit('/').next() == Some(parent),
-            Some((_, name)) => name == files::name(chart) && self.paths(word).any(|path| path == chart),
-            None => word == files::name(chart) || word == "." && self.file.parent() == Some(chart),
-        };
-        (INSTALLATIONS.iter().any(|key| self.text.contains(key)) || self.text.lines().any(is_command))
-            && words(&self.text).any(is_chart)
+        let commands = Vec::from_iter(self.text.lines().filter(is_command));
+        // A bare name can be that of anything, unless it is an argument of the command.
+        let is_argument =
+            |word: &str| word == files::name(chart) || word == "." && self.directories.iter().any(|it| it == chart);
+        let has_key = INSTALLATIONS.iter().any(|key| self.text.contains(key));
+        let settings = self.text.lines().filter(|line| has_key && line.contains("chart"));
+        (has_key || !commands.is_empty())
+            && (commands.into_iter().chain(settings).flat_map(words).any(is_argument) || self.names_directory(chart))
+    }
+
+    /// Returns whether it may apply the kustomization in a directory.
+    pub fn applies(&self, directory: &Path) -> bool {
+        let is_command = self.has_word(&["apply"]) && self.has_word(&["-k", "--kustomize", "kustomize"]);
+        let is_argument = |line: &str| words(line).any(|word| word == files::name(directory)) && line.contains("apply");
+        is_command && (self.names_directory(directory) || self.text.lines().any(is_argument))
+    }
+
+    fn has_word(&self, wanted: &[&str]) -> bool {
+        words(&self.text).any(|word| wanted.contains(&word))
+    }
+
+    /// Returns whether it has the path of a canonical directory, or that of its parent followed by a variable.
+    fn names_directory(&self, directory: &Path) -> bool {
+        words(&self.text).any(|word| match word.trim_end_matches('/').rsplit_once('/') {
+            Some((parent, name)) if name.starts_with('$') => {
+                !SHARED.contains(&files::name(directory))
+                    && self.paths(parent).any(|it| Some(&*it) == directory.parent())
+            }
+            Some((_, name)) => name == files::name(directory) && self.paths(word).any(|path| path == directory),
+            None => false,
+        })
     }
 
     /// Returns the files that it names and that may have values.
@@ -49,14 +85,6 @@ impl Script {
         let named = words(&self.text)
             .filter(|word| files::has_extension(word.as_ref(), &["json", "tftpl", "tpl", "yaml", "yml"]));
         named.flat_map(|word| self.paths(word)).filter(|path| path.is_file()).collect()
-    }
-
-    /// Returns the paths in its commands that apply a kustomization.
-    pub fn applied_directories(&self) -> impl Iterator<Item = PathBuf> {
-        let has = |line: &str, wanted: &[&str]| words(line).any(|word| wanted.contains(&word));
-        let commands =
-            self.text.lines().filter(move |it| has(it, &["apply"]) && has(it, &["-k", "--kustomize", "kustomize"]));
-        commands.flat_map(words).filter(|word| *word != ".").flat_map(|word| self.paths(word))
     }
 
     /// Returns the canonical paths that a word can mean. A variable at its start usually names a directory above the file.

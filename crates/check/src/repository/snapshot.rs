@@ -1,7 +1,8 @@
 //! Lists every file of a revision, so that a review can account for those that differ.
 
 use super::{Context, cache, excluded, helm, paths};
-use crate::inventory::{FileState, Snapshot};
+use crate::input::files;
+use crate::inventory::{FileState, Snapshot, VOLUME_KEYS};
 use crate::parallel;
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -35,7 +36,7 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
             is_link: path.is_symlink(),
             is_checked: context.names.is_named(path),
             is_read: is_read(path),
-            text: (is_read(path) && path.is_file()).then(|| std::fs::read_to_string(path).ok()).flatten(),
+            text: text(path, is_read(path)),
             deployers,
         };
         Some((key(context, path), state))
@@ -62,6 +63,13 @@ pub(super) fn key(context: &Context<'_>, path: &Path) -> PathBuf {
         None if context.names.common_directory().starts_with(path) => PathBuf::new(),
         None => paths::relative(context.names.common_directory(), path),
     }
+}
+
+/// Returns the content of a file that a build has read, or of one that may configure the volumes of a chart.
+fn text(path: &Path, is_read: bool) -> Option<String> {
+    let is_wanted = (is_read || files::has_extension(path, &["yaml", "yml"])) && path.is_file();
+    let text = is_wanted.then(|| std::fs::read_to_string(path).ok())??;
+    (is_read || VOLUME_KEYS.iter().any(|key| text.contains(key))).then_some(text)
 }
 
 /// Returns the digest of a file's content, or of the target that a link names.

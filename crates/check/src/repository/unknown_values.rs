@@ -13,6 +13,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 const CLAIM: &str = "PersistentVolumeClaim";
+const TEMPLATES: &str = "volumeClaimTemplates";
 /// The most that is read of a packed dependency.
 const MAX_UNPACKED: u64 = 64 << 20;
 /// The directories of a chart that have no values of a real release.
@@ -66,16 +67,16 @@ pub(super) fn report(
             inputs.extend(
                 named.iter().filter(|file| is_values(file)).chain(scripts).map(PathBuf::as_path).chain([*chart]),
             );
-        } else if defaults.as_ref().is_some_and(|objects| !inputs.is_empty() || hides_data(objects)) {
+        } else if !inputs.is_empty() && (defaults.is_some() || *may_hold_data)
+            || defaults.as_ref().is_some_and(hides_data)
+        {
             inputs.push(chart);
-        } else if !*may_hold_data {
+        } else {
             continue;
         }
         // The first input names the unknown part.
         inputs.sort_by_key(|path| path != chart);
-        if !inputs.is_empty() {
-            build.opaque(Opaque::Defaults, inputs.into_iter().map(|path| context.names.of(path).into()).collect());
-        }
+        build.opaque(Opaque::Defaults, inputs.into_iter().map(|path| context.names.of(path).into()).collect());
     }
 }
 
@@ -83,9 +84,9 @@ fn is_values(file: &Path) -> bool {
     file.is_file() && helm::read(file).get("apiVersion").is_none()
 }
 
-/// Returns the kind of an object, or [`CLAIM`] if it has claim templates.
+/// Returns the kind of an object, or [`TEMPLATES`] if it has claim templates.
 fn kind_of(object: &Value) -> &str {
-    if object.at(&["spec", "volumeClaimTemplates"]).is_some() { CLAIM } else { type_of(object).2 }
+    if object.at(&["spec", TEMPLATES]).is_some() { TEMPLATES } else { type_of(object).2 }
 }
 
 /// Returns the kinds of the claims and of the custom resources with data that a chart or its local dependencies can render.
@@ -114,7 +115,12 @@ fn data_kinds(chart: &Path, depth: usize) -> BTreeSet<String> {
 
 /// Like [`data_kinds`], for the text of some templates.
 fn kinds_in(text: &str) -> BTreeSet<String> {
-    let has_claims = text.contains("kind: PersistentVolumeClaim") || text.contains("volumeClaimTemplates");
+    // A claim template can have a kind too, but that is indented.
+    let declaration =
+        if text.contains(TEMPLATES) { "\nkind: PersistentVolumeClaim" } else { "kind: PersistentVolumeClaim" };
+    let has_claim = format!("\n{text}").contains(declaration);
+    let claims =
+        [(has_claim, CLAIM), (text.contains(TEMPLATES), TEMPLATES)].into_iter().filter(|(is_declared, _)| *is_declared);
     let custom = text.split("\n---").filter_map(|document| {
         let field = |key: &str| {
             Some(document.lines().find_map(|line| line.strip_prefix(key))?.trim().trim_matches(['"', '\'']))
@@ -124,7 +130,7 @@ fn kinds_in(text: &str) -> BTreeSet<String> {
         let stub = Value::from(map! { "apiVersion" => version, "kind" => kind });
         (is_namespaced(&stub).is_none() && is_at_stake(&stub)).then_some(kind)
     });
-    custom.chain(has_claims.then_some(CLAIM)).map(str::to_owned).collect()
+    custom.chain(claims.map(|(_, kind)| kind)).map(str::to_owned).collect()
 }
 
 /// Returns the keys that a values file of a chart can have at its top.

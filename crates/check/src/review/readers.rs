@@ -7,12 +7,18 @@ use super::edits::Edits;
 use super::fate::Successors;
 use super::inert::Proofs;
 use super::uncompared::{Reason, Uncompared, affecting, is_among, is_documentation};
+use crate::field;
 use crate::finding::{Finding, Severity};
 use crate::input::files;
-use crate::inventory::{Entry, Extent, FileState, Scope, Site};
+use crate::inventory::{Entry, Extent, FileState, Scope, Site, Snapshot, VOLUME_KEYS};
+use object::{Value, yaml};
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+/// The site of a file whose deployer is not known at all.
+static NO_SITE: LazyLock<Site> = LazyLock::new(|| Site::of_root("."));
 
 /// A deployer or a controller with an unknown part.
 struct Reader<'a> {
@@ -39,6 +45,15 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         let Some(state) = states.last() else { continue };
         if let Some((subject, old)) = subject_of(review, path, states).zip(review.old.entries.first()) {
             found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
+        }
+        let is_unread = states.iter().all(|state| state.is_checked && !state.is_read);
+        if is_unread
+            && !unknown.iter().any(|it| it.may_delete && is_among(it.inputs, path))
+            && edits_volumes(snapshots, path)
+        {
+            let subject = "the volumes in a file that no build reads, but that looks like the values of a Helm release";
+            found.push(about_file(state, &NO_SITE, affecting(subject, true)));
+            continue;
         }
         let (named_by, others): (Vec<_>, Vec<_>) = unknown.iter().partition(|reader| is_among(reader.inputs, path));
         if is_documentation(path) {
@@ -69,6 +84,19 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         found.push(about_file(state, site, (severity, format!("{known}, but {reason}"))));
     }
     found
+}
+
+/// Returns whether the edit of a file without objects changes the settings of a volume, or the names of its release.
+fn edits_volumes(snapshots: [&Snapshot; 2], path: &Path) -> bool {
+    let [Some(old), Some(new)] = snapshots.map(|snapshot| snapshot.get(path)) else { return false };
+    let [old, new] = [old, new].map(|state| state.text.as_ref().and_then(|text| yaml::parse(text.as_bytes()).ok()));
+    let settings = |values: &Option<Value>| {
+        let leaves = values.iter().filter(|it| it.get("apiVersion").is_none()).flat_map(|it| field::leaves("", it));
+        let is_key = |key: &str| VOLUME_KEYS.contains(&key) || ["fullnameOverride", "nameOverride"].contains(&key);
+        let found = leaves.filter(|(field, _)| field.split(['.', '[']).any(is_key));
+        BTreeMap::from_iter(found.map(|(field, value)| (field, value.clone())))
+    };
+    settings(&old) != settings(&new)
 }
 
 /// Returns the deployers and the controllers of both revisions that have an unknown part.

@@ -142,6 +142,8 @@ fn a_script_may_install_a_chart_with_other_values() {
         ((".github/workflows/a.yaml", "jobs: {a: {steps: [{run: helm upgrade shop ./chart --wait}]}}"), true),
         (("a.sh", "cd x; helm -n prod secrets \\\n upgrade shop chart"), true),
         (("skaffold.yaml", "manifests: {helm: {releases: [{chartPath: chart, name: a}]}}"), true),
+        (("Jenkinsfile", "sh '$(HELM) template shop ./chart | kubectl apply -f -'"), true),
+        (("a.sh", "helm install argo argo/argo-cd\nkubectl create namespace chart"), false),
         (("Makefile", "lint:\n\thelm lint chart"), false),
     ] {
         let files =
@@ -184,6 +186,17 @@ fn a_file_that_no_release_reads_may_have_the_values_of_a_chart() {
             is_unknown,
             "{more:?}: {report}"
         );
+    }
+}
+
+#[test]
+fn the_volumes_in_a_file_that_nothing_reads_may_be_those_of_a_release() {
+    let values = "{image: 'db:1', primary: {persistence: {enabled: true}}}";
+    for (edited, is_unknown) in
+        [(values.replace("true", "false"), true), ("a: b".to_owned(), true), (values.replace(":1", ":2"), false)]
+    {
+        let report = review(&[("apps/a.yaml", CONFIG_MAP), ("helm/db.yaml", values)], &[("helm/db.yaml", &edited)]);
+        assert_eq!(severities(&report, "looks like the values") == ["warning"], is_unknown, "{edited}: {report}");
     }
 }
 
