@@ -4,7 +4,7 @@
 use super::fields::list;
 use super::paths::{Names, clean};
 use super::{Context, Sources, read_current, snapshot};
-use crate::input::files;
+use crate::input::files::{self, Selection};
 use crate::inventory::Inventory;
 use object::{Value, yaml};
 use std::collections::BTreeSet;
@@ -84,6 +84,13 @@ pub(super) fn names(sources: &Sources) -> Names {
 }
 
 impl Context<'_> {
+    /// Returns whether the user's paths are a part of a work tree, and have none of its selected files and charts.
+    pub(super) fn names_nothing(&self, selection: &Selection) -> bool {
+        let is_named =
+            |path: PathBuf| self.names.named().iter().any(|it| path.starts_with(it) || it.starts_with(&path));
+        self.surroundings().is_some() && !selection.paths().iter().flat_map(|path| path.canonicalize()).any(is_named)
+    }
+
     /// Returns whether a canonical kustomization file or `Chart.yaml` is a root even if something else includes it.
     pub(super) fn is_included_root(&self, file: &Path) -> bool {
         self.sources.included.iter().any(|included| *included == snapshot::key(self, file))

@@ -271,7 +271,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         let files = selection.files.iter().zip(&parsed).map(|(file, content)| Written::new(file, content));
         removed = interim::build_removed(&context, &Vec::from_iter(files), &deployers);
     }
-    let mut input = Input { findings: selection.findings, ..Input::default() };
+    let mut input = Input { findings: selection.findings.clone(), ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
         if let Ok(manifests) = &mut parsed {
             prepare_file(&context, manifests);
@@ -309,7 +309,11 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         let message = format!("failed to write to the cache: {error}; see --cache-dir and --no-build-cache");
         input.findings.push(Finding::in_file(Severity::Note, &directory.display().to_string(), 0, message));
     }
-    input.warn_if_empty(&sources.paths);
+    // The tool behind a gap can read files of any format.
+    match sources.paths.first().filter(|_| build.gaps.is_empty() && context.names_nothing(&selection)) {
+        Some(path) => input.findings.push(Finding::no_objects(&path.display().to_string())),
+        None => input.warn_if_empty(&sources.paths),
+    }
     if sources.require_coverage {
         let gaps = input.findings.iter_mut().filter(|finding| build.gaps.contains_key(&build::key(finding)));
         gaps.for_each(|finding| finding.severity = Severity::Error);

@@ -16,7 +16,7 @@ const MAX_SIZE: u64 = 1 << 20;
 pub(super) struct Script {
     /// Its canonical path.
     pub file: PathBuf,
-    /// Its text, with each command on one line.
+    /// Its text without comments, with each command on one line.
     text: String,
     /// The directories in which it may run.
     directories: Vec<PathBuf>,
@@ -30,7 +30,9 @@ impl Script {
         if !is_small || files::name(file).starts_with("README") {
             return None;
         }
-        let text = std::fs::read_to_string(file).ok()?.replace("\\\n", " ");
+        let text = std::fs::read_to_string(file).ok()?;
+        let code = Vec::from_iter(text.lines().filter(|line| !line.trim_start().starts_with('#')));
+        let text = code.join("\n").replace("\\\n", " ");
         ["helm", "HELM", "kubectl", "KUBECTL"].iter().chain(&INSTALLATIONS).any(|word| text.contains(word)).then(|| {
             Script {
                 file: file.to_owned(),

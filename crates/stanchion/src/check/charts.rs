@@ -89,6 +89,7 @@ pub fn run(Args { command: Command::Pull(args) }: Args) -> Result<ExitCode, Fail
     };
     let revision = args.base.as_ref().map(|base| Revision::check_out(&sources, base)).transpose()?;
     sources.work_tree = revision.as_ref().map(|revision| revision.top.clone());
+    sources.paths.retain(|path| revision.iter().all(|revision| !revision.deleted.contains(path)));
     let errors = internal::pull(&sources, &options, report)?;
     if let Some(revision) = revision {
         revision.read(&sources, |previous| internal::pull(previous, &options, report))??;

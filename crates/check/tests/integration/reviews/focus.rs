@@ -155,7 +155,8 @@ fn a_cluster_can_depend_on_files_that_it_does_not_build() {
 
     let set = application_set("{git: {repoURL: git, directories: [{path: 'tenants/*'}]}}")
         .replace("{{name}}", "{{path.basename}}");
-    let files = [("argo/set.yaml", &*set), ("apps/a.yaml", CLAIM), ("tenants/a/.keep", ""), ("tenants/b/.keep", "")];
+    let files =
+        [("argo/set.yaml", &*set), ("apps/a.yaml", CLAIM), ("tenants/a/a.yaml", "a: b"), ("tenants/b/.keep", "")];
     expect_whole("tenants", &files, &files[..3], "data loss");
 }
 
@@ -327,6 +328,14 @@ fn an_overlay_stays_a_root_below_another() {
     ] {
         let files = [&prod[..], &canary, &[("deploy.sh", command)]].concat();
         expect(&compare_path("", &files, &[&files[..], &moved].concat()), "data loss", is_root);
+    }
+}
+
+#[test]
+fn a_named_path_must_have_something_to_check() {
+    let files = [("apps/a.yaml", CONFIG_MAP), ("docs/a.md", "")];
+    for (path, is_empty) in [("apps", false), ("docs", true)] {
+        expect(&compare_path(path, &files, &files), "no objects found", is_empty);
     }
 }
 

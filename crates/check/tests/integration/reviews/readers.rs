@@ -144,6 +144,7 @@ fn a_script_may_install_a_chart_with_other_values() {
         (("skaffold.yaml", "manifests: {helm: {releases: [{chartPath: chart, name: a}]}}"), true),
         (("Jenkinsfile", "sh '$(HELM) template shop ./chart | kubectl apply -f -'"), true),
         (("a.sh", "helm install argo argo/argo-cd\nkubectl create namespace chart"), false),
+        (("notes.yaml", "# helm install shop ./chart\na: b"), false),
         (("Makefile", "lint:\n\thelm lint chart"), false),
     ] {
         let files =
