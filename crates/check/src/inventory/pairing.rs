@@ -73,7 +73,8 @@ impl<'a> Pairing<'a> {
         let namesakes: Vec<Vec<usize>> = new.entries.iter().map(of_entry).collect();
         let [before, after] = [old, new].map(clusters_of_roots);
         pairing.clusters = after.into_iter().filter(|(file, _)| before.contains_key(file)).collect();
-        pairing.renamed = renamed_sites(old, new, &namesakes, &pairing.clusters);
+        let remaining = before.iter().filter_map(|(file, site)| Some((*site, *pairing.clusters.get(file)?)));
+        pairing.renamed = renamed_sites(old, new, &namesakes, remaining);
         pairing.follow_destinations(old, new);
 
         for (position, entry) in new.entries.iter().enumerate() {
@@ -296,12 +297,12 @@ fn clusters_of_roots<'a>(revision: Revision<'a>) -> HashMap<&'a Path, &'a Site> 
 
 /// Matches the sites that only one revision has: by their roots, by the end of their names, and then by their common
 /// objects. Sites are named after directories, which can move, and which differ anyway between two copies of a repository.
-/// `clusters` are those of the current roots.
+/// `remaining` has the previous and the current cluster of each root that both revisions have.
 fn renamed_sites<'a>(
     old: Revision<'a>,
     new: Revision<'a>,
     namesakes: &[Vec<usize>],
-    clusters: &HashMap<&Path, &'a Site>,
+    remaining: impl Iterator<Item = (&'a Site, &'a Site)>,
 ) -> HashMap<&'a Site, &'a Site> {
     let (old_sites, new_sites) = (old.sites(), new.sites());
     // The name of an Application's destination is no path, so another name is another cluster.
@@ -313,11 +314,9 @@ fn renamed_sites<'a>(
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
     // The likeness of their most similar roots. Only a review knows the file of a root.
     let mut likeness: HashMap<(&Site, &Site), usize> = HashMap::new();
-    for (file, before) in clusters_of_roots(old).into_iter().filter(|(_, site)| !new_sites.contains(site)) {
-        if let Some(after) = clusters.get(file).filter(|site| !old_sites.contains(*site)) {
-            overlaps.insert((before, after), 0);
-            likeness.insert((before, after), usize::MAX);
-        }
+    for pair in remaining.filter(|(before, after)| !new_sites.contains(before) && !old_sites.contains(after)) {
+        overlaps.insert(pair, 0);
+        likeness.insert(pair, usize::MAX);
     }
     for (entry, candidates) in new.entries.iter().zip(namesakes) {
         let after = &entry.deployer.site;

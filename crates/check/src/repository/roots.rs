@@ -265,19 +265,18 @@ impl<'a> Search<'a> {
 
     /// Makes a root of each kustomization that a script applies and that no cluster gets, even if an overlay includes it.
     fn name_applied(&self, candidates: &mut [Candidate], scripts: &[Script]) {
+        let scripts = Vec::from_iter(scripts.iter().filter(|script| script.applies_kustomizations()));
         let covered = if scripts.is_empty() { HashSet::new() } else { self.deployments.covered() };
         for Candidate { root, source, .. } in candidates {
-            let is_applied =
-                matches!(source, Source::Overlay(overlay) if scripts.iter().any(|it| it.applies(&overlay.directory)));
+            let is_applied = matches!(source, Source::Overlay(overlay) if scripts.iter().any(|it| it.names_kustomization(&overlay.directory)));
             root.is_named |= is_applied && !covered.contains(&root.file);
         }
     }
 
     /// Records the charts that may be installed with other values than those of their builds.
     fn doubt_values(&mut self, charts: &[PathBuf], roots: &[Root], scripts: &[Script]) {
-        let data = Vec::from_iter(self.files.iter().filter(|file| file.content.is_err()).map(|file| &file.path));
-        let unread =
-            Vec::from_iter(data.iter().filter(|path| !self.rest.covered.contains(**path)).map(|it| it.as_path()));
+        let unread = self.files.iter().filter(|file| file.content.is_err() && !self.rest.covered.contains(&file.path));
+        let unread = Vec::from_iter(unread.map(|file| file.path.as_path()));
         let candidates = Vec::from_iter(charts.iter().map(|directory| {
             let own = Vec::from_iter(roots.iter().filter(|root| root.file == directory.join("Chart.yaml")));
             let objects = own.iter().flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
@@ -287,9 +286,7 @@ impl<'a> Search<'a> {
                 defaults: is_undeployed.then(|| objects.map(|it| &it.value).collect()),
             }
         }));
-        let mut doubts = Build::default();
-        unknown_values::report(self.context, &candidates, &unread, scripts, &mut doubts);
-        self.rest.append(doubts);
+        unknown_values::report(self.context, &candidates, &unread, scripts, &mut self.rest);
     }
 
     /// Reports the components, patches and values files that nothing uses. They are not complete objects.

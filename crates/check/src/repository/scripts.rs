@@ -59,11 +59,15 @@ impl Script {
             && (commands.into_iter().chain(settings).flat_map(words).any(is_argument) || self.names_directory(chart))
     }
 
-    /// Returns whether it may apply the kustomization in a directory.
-    pub fn applies(&self, directory: &Path) -> bool {
-        let is_command = self.has_word(&["apply"]) && self.has_word(&["-k", "--kustomize", "kustomize"]);
-        let is_argument = |line: &str| words(line).any(|word| word == files::name(directory)) && line.contains("apply");
-        is_command && (self.names_directory(directory) || self.text.lines().any(is_argument))
+    /// Returns whether it may apply any kustomization.
+    pub fn applies_kustomizations(&self) -> bool {
+        self.has_word(&["apply"]) && self.has_word(&["-k", "--kustomize", "kustomize"])
+    }
+
+    /// Returns whether it has the path of a kustomization's directory, or its name in a line that applies something.
+    pub fn names_kustomization(&self, directory: &Path) -> bool {
+        let is_argument = |line: &str| line.contains("apply") && words(line).any(|word| word == files::name(directory));
+        self.names_directory(directory) || self.text.lines().any(is_argument)
     }
 
     fn has_word(&self, wanted: &[&str]) -> bool {

@@ -202,10 +202,10 @@ impl Revision {
             ..current.clone()
         };
         sources.charts.retain_mut(|chart| {
-            // A release is new if all of its values are.
             let had_values = !chart.values.is_empty();
             chart.values = all(&chart.values);
-            moved(&chart.path).map(|path| chart.path = path).is_some() && had_values != chart.values.is_empty()
+            let is_new_release = had_values && chart.values.is_empty();
+            moved(&chart.path).map(|path| chart.path = path).is_some() && !is_new_release
         });
         inner.iter().try_for_each(std::env::set_current_dir)?;
         let result = read(&sources);
