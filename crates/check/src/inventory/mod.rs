@@ -23,7 +23,7 @@ pub(crate) use deployer::{
 pub(crate) use hazard::Hazard;
 pub(crate) use hook::{Conversion, Operation};
 pub(crate) use interim::{Interim, Removed};
-pub(crate) use opaque::{FileState, Opaque, Scope, Snapshot, VOLUME_KEYS};
+pub(crate) use opaque::{FileState, Opaque, Scope, Snapshot};
 pub(crate) use packaging::Packaging;
 pub(crate) use release::release_name;
 pub(crate) use removal::{KEEP_IN_UPGRADES, RESOURCE_POLICY, Removal, has_keep_policy};

@@ -112,10 +112,6 @@ impl Scope {
     }
 }
 
-/// The keys with which the values of most charts configure a volume.
-pub(crate) const VOLUME_KEYS: [&str; 6] =
-    ["existingClaim", "persistence", "persistentVolume", "storageClass", "storageClassName", "volumeClaimTemplate"];
-
 /// The files of one revision, by a path that is the same in every copy of the repository.
 pub(crate) type Snapshot = BTreeMap<PathBuf, FileState>;
 
@@ -131,7 +127,7 @@ pub(crate) struct FileState {
     pub is_checked: bool,
     /// Whether a build that is deployed has read it.
     pub is_read: bool,
-    /// The content of such a file, or of any YAML file with one of [`VOLUME_KEYS`].
+    /// The content of such a file, and of any other that may have the values of a chart.
     pub text: Option<String>,
     /// If it is excluded and not read, the digests of its deployers.
     pub deployers: Vec<String>,

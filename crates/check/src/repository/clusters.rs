@@ -49,7 +49,14 @@ pub(super) fn covered(roots: &[Root], nodes: &[Node]) -> Vec<PathBuf> {
 
 /// Returns the name of a cluster after the directory of its root.
 pub(super) fn directory_name(context: &Context<'_>, file: &Path) -> String {
-    let name = cluster_directory(file).map(|directory| context.names.of(directory)).unwrap_or_default();
+    let name_of = |directory: &Path| match &context.sources.work_tree {
+        // `--accept` has this name, so it must not depend on where in the work tree the command runs.
+        Some(top) if context.names.runs_below(top) => {
+            Path::new(".").join(snapshot::key(context, directory)).components().as_path().display().to_string()
+        }
+        _ => context.names.of(directory),
+    };
+    let name = cluster_directory(file).map(name_of).unwrap_or_default();
     name.strip_prefix("./").unwrap_or(&name).to_owned()
 }
 

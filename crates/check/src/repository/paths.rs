@@ -55,6 +55,11 @@ impl Names {
         }
     }
 
+    /// Returns whether the working directory is a subdirectory of a canonical one.
+    pub fn runs_below(&self, directory: &Path) -> bool {
+        self.working_directory != directory && self.working_directory.starts_with(directory)
+    }
+
     /// Returns the absolute form of a name, without following links.
     pub fn locate(&self, name: &Path) -> PathBuf {
         clean(&self.working_directory.join(name))

@@ -71,10 +71,8 @@ pub(super) fn follow<'a>(
     let charts: Vec<PathBuf> = charts.collect();
 
     let (candidates, other_charts) = search.candidates(&loose, overlays, &charts);
-    let (entry_points, mut others): (Vec<_>, Vec<_>) = candidates.into_iter().partition(|it| it.root.tool.is_some());
+    let (entry_points, others) = candidates.into_iter().partition(|it| it.root.tool.is_some());
     search.follow(entry_points);
-    let scripts = if context.sources.reviews { search.scripts(selection) } else { Vec::new() };
-    search.name_applied(&mut others, &scripts);
     search.follow(others);
     let covered = search.deployments.covered();
     let unbuilt = loose.iter().filter(|file| !covered.contains(&file.path));
@@ -91,7 +89,7 @@ pub(super) fn follow<'a>(
     search.rest.covered.extend(clusters::covered(&roots, &search.deployments.nodes));
     search.skip_unused(&components, &patches, &charts);
     if context.sources.reviews && !charts.is_empty() {
-        search.doubt_values(&charts, &roots, &scripts);
+        search.doubt_values(&charts, &roots, &search.scripts(selection));
     }
     roots.extend(search.read_remaining(&loose, &roots));
     clusters::assemble(context, files, roots, search.deployments, search.rest)
@@ -256,34 +254,27 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns the files that may deploy something. A pipeline is a data file.
+    /// Returns the files that may install a chart. A pipeline is a data file.
     fn scripts(&self, selection: &Selection) -> Vec<Script> {
         let data = self.files.iter().filter(|file| file.content.is_err()).map(|file| file.path.clone());
         let files = selection.scripts.iter().map(canonical).chain(data);
         files.filter_map(|file| Script::read(self.context, &file)).collect()
     }
 
-    /// Makes a root of each kustomization that a script applies and that no cluster gets, even if an overlay includes it.
-    fn name_applied(&self, candidates: &mut [Candidate], scripts: &[Script]) {
-        let scripts = Vec::from_iter(scripts.iter().filter(|script| script.applies_kustomizations()));
-        let covered = if scripts.is_empty() { HashSet::new() } else { self.deployments.covered() };
-        for Candidate { root, source, .. } in candidates {
-            let is_applied = matches!(source, Source::Overlay(overlay) if scripts.iter().any(|it| it.names_kustomization(&overlay.directory)));
-            root.is_named |= is_applied && !covered.contains(&root.file);
-        }
-    }
-
     /// Records the charts that may be installed with other values than those of their builds.
     fn doubt_values(&mut self, charts: &[PathBuf], roots: &[Root], scripts: &[Script]) {
         let unread = self.files.iter().filter(|file| file.content.is_err() && !self.rest.covered.contains(&file.path));
         let unread = Vec::from_iter(unread.map(|file| file.path.as_path()));
+        let nodes = &self.deployments.nodes;
+        let dependencies: HashSet<PathBuf> = charts.iter().flat_map(|chart| helm::indirect_inputs(chart)).collect();
         let candidates = Vec::from_iter(charts.iter().map(|directory| {
-            let own = Vec::from_iter(roots.iter().filter(|root| root.file == directory.join("Chart.yaml")));
-            let objects = own.iter().flat_map(|root| &self.deployments.nodes[root.node].build.manifests);
-            let is_undeployed = !own.is_empty() && own.iter().all(|root| !root.is_named);
+            let mut own = roots.iter().filter(|root| root.file == directory.join("Chart.yaml")).peekable();
+            let is_root = own.peek().is_some() && !dependencies.contains(directory);
+            let builds = nodes.iter().map(|node| &node.build).filter(|build| build.charts.contains(directory));
             unknown_values::Candidate {
                 directory,
-                defaults: is_undeployed.then(|| objects.map(|it| &it.value).collect()),
+                is_undeployed: is_root && own.all(|root| !root.is_named),
+                rendered: builds.flat_map(|build| &build.manifests).collect(),
             }
         }));
         unknown_values::report(self.context, &candidates, &unread, scripts, &mut self.rest);

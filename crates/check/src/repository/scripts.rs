@@ -1,4 +1,4 @@
-//! Finds what scripts, pipelines and Terraform files deploy. Their languages are not evaluated, so their words decide.
+//! Finds the charts that scripts, pipelines and Terraform files install. Their languages are not evaluated, so their words decide.
 
 use super::Context;
 use crate::input::files;
@@ -8,11 +8,9 @@ use std::path::{Path, PathBuf};
 /// The keys with which Terraform, Ansible and Skaffold install a chart.
 const INSTALLATIONS: [&str; 3] = ["helm_release", "chart_ref", "chartPath"];
 
-/// The directories beside those of the environments, which a variable does not select.
-const SHARED: [&str; 3] = ["base", "bases", "common"];
 const MAX_SIZE: u64 = 1 << 20;
 
-/// A file that may deploy something.
+/// A file that may install a chart.
 pub(super) struct Script {
     /// Its canonical path.
     pub file: PathBuf,
@@ -33,12 +31,10 @@ impl Script {
         let text = std::fs::read_to_string(file).ok()?;
         let code = Vec::from_iter(text.lines().filter(|line| !line.trim_start().starts_with('#')));
         let text = code.join("\n").replace("\\\n", " ");
-        ["helm", "HELM", "kubectl", "KUBECTL"].iter().chain(&INSTALLATIONS).any(|word| text.contains(word)).then(|| {
-            Script {
-                file: file.to_owned(),
-                directories: context.names.possible_roots(&file.display().to_string()),
-                text,
-            }
+        ["helm", "HELM"].iter().chain(&INSTALLATIONS).any(|word| text.contains(word)).then(|| Script {
+            file: file.to_owned(),
+            directories: context.names.possible_roots(&file.display().to_string()),
+            text,
         })
     }
 
@@ -59,17 +55,6 @@ impl Script {
             && (commands.into_iter().chain(settings).flat_map(words).any(is_argument) || self.names_directory(chart))
     }
 
-    /// Returns whether it may apply any kustomization.
-    pub fn applies_kustomizations(&self) -> bool {
-        self.has_word(&["apply"]) && self.has_word(&["-k", "--kustomize", "kustomize"])
-    }
-
-    /// Returns whether it has the path of a kustomization's directory, or its name in a line that applies something.
-    pub fn names_kustomization(&self, directory: &Path) -> bool {
-        let is_argument = |line: &str| line.contains("apply") && words(line).any(|word| word == files::name(directory));
-        self.names_directory(directory) || self.text.lines().any(is_argument)
-    }
-
     fn has_word(&self, wanted: &[&str]) -> bool {
         words(&self.text).any(|word| wanted.contains(&word))
     }
@@ -78,8 +63,7 @@ impl Script {
     fn names_directory(&self, directory: &Path) -> bool {
         words(&self.text).any(|word| match word.trim_end_matches('/').rsplit_once('/') {
             Some((parent, name)) if name.starts_with('$') => {
-                !SHARED.contains(&files::name(directory))
-                    && self.paths(parent).any(|it| Some(&*it) == directory.parent())
+                self.paths(parent).any(|it| Some(&*it) == directory.parent())
             }
             Some((_, name)) => name == files::name(directory) && self.paths(word).any(|path| path == directory),
             None => false,

@@ -2,7 +2,7 @@
 
 use super::{Context, cache, excluded, helm, paths};
 use crate::input::files;
-use crate::inventory::{FileState, Snapshot, VOLUME_KEYS};
+use crate::inventory::{FileState, Snapshot};
 use crate::parallel;
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -30,13 +30,14 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
         if is_excluded(path) && deployers.is_empty() {
             return None;
         }
+        let content = content(path);
         let state = FileState {
             name: context.names.of(path),
-            digest: digest(path).filter(|_| !context.is_ignored(path)),
+            digest: content.as_deref().map(cache::digest).filter(|_| !context.is_ignored(path)),
             is_link: path.is_symlink(),
             is_checked: context.names.is_named(path),
             is_read: is_read(path),
-            text: text(path, is_read(path)),
+            text: content.and_then(|content| text(path, content, is_read(path))),
             deployers,
         };
         Some((key(context, path), state))
@@ -65,20 +66,22 @@ pub(super) fn key(context: &Context<'_>, path: &Path) -> PathBuf {
     }
 }
 
-/// Returns the content of a file that a build has read, or of one that may configure the volumes of a chart.
-fn text(path: &Path, is_read: bool) -> Option<String> {
-    let is_wanted = (is_read || files::has_extension(path, &["yaml", "yml"])) && path.is_file();
-    let text = is_wanted.then(|| std::fs::read_to_string(path).ok())??;
-    (is_read || VOLUME_KEYS.iter().any(|key| text.contains(key))).then_some(text)
+/// Returns the content of a file, or the target that a link names.
+fn content(path: &Path) -> Option<Vec<u8>> {
+    match std::fs::read_link(path) {
+        Ok(target) => Some([b"\0", target.as_os_str().as_encoded_bytes()].concat()),
+        Err(_) if path.is_file() => std::fs::read(path).ok(),
+        // Reading a pipe would block.
+        Err(_) => Some(Vec::new()),
+    }
 }
 
-/// Returns the digest of a file's content, or of the target that a link names.
-fn digest(path: &Path) -> Option<String> {
-    let content = match std::fs::read_link(path) {
-        Ok(target) => [b"\0", target.as_os_str().as_encoded_bytes()].concat(),
-        Err(_) if path.is_file() => std::fs::read(path).ok()?,
-        // Reading a pipe would block.
-        Err(_) => Vec::new(),
+/// Returns the text of a file that a build has read, or of one that may have the values of a chart.
+fn text(path: &Path, content: Vec<u8>, is_read: bool) -> Option<String> {
+    let text = if path.is_symlink() {
+        std::fs::read_to_string(path.is_file().then_some(path)?).ok()
+    } else {
+        String::from_utf8(content).ok()
     };
-    Some(cache::digest(&content))
+    text.filter(|text| is_read || files::has_extension(path, &["yaml", "yml"]) || text.contains("--set"))
 }

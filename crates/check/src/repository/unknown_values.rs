@@ -3,27 +3,26 @@
 use super::fields::{entries, list, text};
 use super::scripts::Script;
 use super::{Build, Context, helm, paths, standalone};
-use crate::input::{files, is_namespaced, type_of};
+use crate::input::{Manifest, files, is_namespaced, type_of};
 use crate::inventory::Opaque;
 use crate::review::loss::is_at_stake;
 use object::{Value, map};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 const TEMPLATES: &str = "volumeClaimTemplates";
-/// The most that is read of a packed dependency.
-const MAX_UNPACKED: u64 = 64 << 20;
 /// The directories of a chart that have no values of a real release.
 const OTHER_DIRECTORIES: [&str; 5] = ["charts", "ci", "crds", "templates", "tests"];
 
 /// A local chart.
 pub(super) struct Candidate<'a> {
     pub directory: &'a Path,
-    /// The objects of its defaults, if nothing is known to deploy it.
-    pub defaults: Option<Vec<&'a Value>>,
+    /// Whether nothing is known to deploy it, so that it was rendered only with its defaults.
+    pub is_undeployed: bool,
+    /// The objects of all builds that have rendered it.
+    pub rendered: Vec<&'a Manifest>,
 }
 
 /// Makes the edits of these charts and of their possible values unknown. `unread` are the data files that no build has
@@ -37,7 +36,7 @@ pub(super) fn report(
 ) {
     let keys_of = |file: &Path| Vec::from_iter(entries(&helm::read(file), &[]).map(|(key, _)| key.to_owned()));
     let unread_keys = LazyCell::new(|| Vec::from_iter(unread.iter().map(|file| (*file, keys_of(file)))));
-    for Candidate { directory: chart, defaults } in charts {
+    for Candidate { directory: chart, is_undeployed, rendered } in charts {
         let is_listed = !context.values_of(chart).is_empty()
             || context.sources.charts.iter().any(|listed| paths::canonical(&listed.path) == *chart);
         let installers = Vec::from_iter(scripts.iter().filter(|script| script.installs(chart)));
@@ -55,23 +54,25 @@ pub(super) fn report(
                 }
                 Err(_) => {
                     let is_in_other_chart = || file.ancestors().any(|it| it.join("Chart.yaml").is_file());
-                    (defaults.is_some() || is_scripted) && 2 * shared() >= keys.len().max(1) && !is_in_other_chart()
+                    (*is_undeployed || is_scripted) && 2 * shared() >= keys.len().max(1) && !is_in_other_chart()
                 }
             }
         };
         let mut inputs = Vec::from_iter(unread_keys.iter().filter(may_be_values).map(|(file, _)| *file));
-        let hides_data = |objects: &Vec<&Value>| kinds.iter().any(|kind| objects.iter().all(|it| kind_of(it) != kind));
+        let hides_data = || kinds.iter().any(|kind| rendered.iter().all(|it| kind_of(&it.value) != kind));
         if is_scripted && *may_hold_data {
             // The script can set values itself, and can combine a known values file with others.
             let scripts = installers.iter().map(|script| &script.file);
             inputs.extend(
                 named.iter().filter(|file| is_values(file)).chain(scripts).map(PathBuf::as_path).chain([*chart]),
             );
-        } else if !inputs.is_empty() && (defaults.is_some() || *may_hold_data)
-            || defaults.as_ref().is_some_and(hides_data)
-        {
+        } else if !inputs.is_empty() && (*is_undeployed || *may_hold_data) || *is_undeployed && hides_data() {
             inputs.push(chart);
         } else {
+            // A release that is not in the repository can enable them.
+            for template in unused_templates(chart, rendered) {
+                build.opaque(Opaque::Defaults, vec![context.names.of(&template).into()]);
+            }
             continue;
         }
         // The first input names the unknown part.
@@ -92,25 +93,24 @@ fn kind_of(object: &Value) -> &str {
 /// Returns the kinds of the claims and of the custom resources with data that a chart or its local dependencies can render.
 fn data_kinds(chart: &Path, depth: usize) -> BTreeSet<String> {
     const MAX_DEPTH: usize = 4;
-    let of_dependency = |dependency: &PathBuf| {
-        if dependency.join("Chart.yaml").is_file() && depth < MAX_DEPTH {
-            return data_kinds(dependency, depth + 1);
-        }
-        if !files::has_extension(dependency, &["tgz"]) {
-            return BTreeSet::new();
-        }
-        let mut content = Vec::new();
-        let archive = std::fs::File::open(dependency).map(|file| flate2::read::GzDecoder::new(file).take(MAX_UNPACKED));
-        match archive.and_then(|mut archive| archive.read_to_end(&mut content)) {
-            Ok(_) => kinds_in(&String::from_utf8_lossy(&content)),
-            Err(_) => [CLAIM.to_owned()].into(),
-        }
+    let local =
+        helm::indirect_inputs(chart).into_iter().filter(|it| depth < MAX_DEPTH && it.join("Chart.yaml").is_file());
+    let own = helm::templates(chart).into_iter().flat_map(|(_, text)| kinds_in(&text));
+    own.chain(local.flat_map(|dependency| data_kinds(&dependency, depth + 1))).collect()
+}
+
+/// Returns the templates of a rendered chart that declare data which none of its objects has.
+fn unused_templates(chart: &Path, rendered: &[&Manifest]) -> Vec<PathBuf> {
+    let is_unused = |template: &PathBuf| {
+        let is_rendered = |kind: &String| {
+            rendered
+                .iter()
+                .any(|it| kind_of(&it.value) == kind && paths::canonical(it.file()) == paths::canonical(template))
+        };
+        !kinds_in(&std::fs::read_to_string(template).unwrap_or_default()).iter().all(is_rendered)
     };
-    let dependencies = [paths::children(&chart.join("charts")), Vec::from_iter(helm::indirect_inputs(chart))].concat();
-    standalone::templates(chart)
-        .flat_map(|text| kinds_in(&text))
-        .chain(dependencies.iter().flat_map(of_dependency))
-        .collect()
+    let templates = if rendered.is_empty() { Vec::new() } else { paths::expand(chart, "templates/**/*.y*ml") };
+    templates.into_iter().filter(is_unused).collect()
 }
 
 /// Like [`data_kinds`], for the text of some templates.

@@ -171,7 +171,7 @@ fn files_below<'s>(snapshot: &'s Snapshot, path: &'s Path) -> impl Iterator<Item
 }
 
 /// Returns the documents of a file, or `None` if they are unknown. An absent file has none.
-fn documents(snapshot: &Snapshot, path: &Path) -> Option<Vec<Value>> {
+pub(super) fn documents(snapshot: &Snapshot, path: &Path) -> Option<Vec<Value>> {
     let Some(state) = snapshot.get(path) else { return Some(Vec::new()) };
     let parsed = yaml::parse_all(state.text.as_ref()?.as_bytes()).ok()?;
     Some(parsed.into_iter().map(|(document, _)| document).filter(|document| !document.is_null()).collect())
@@ -192,13 +192,13 @@ fn has_harmless_values(old: &Value, new: &Value) -> bool {
     changed_fields(old, new).iter().all(|field| !field.is_empty() && (is_harmless(field) || is_image(field)))
 }
 
-fn is_object(document: &Value) -> bool {
+pub(super) fn is_object(document: &Value) -> bool {
     let (group, version, kind) = type_of(document);
     group != "kustomize.config.k8s.io" && ![version, kind, document.name()].contains(&"") && version != "builtin"
 }
 
 /// Returns whether an entry is the result of a written object.
-fn is_built_from(entry: &Entry, written: &Value) -> bool {
+pub(super) fn is_built_from(entry: &Entry, written: &Value) -> bool {
     let base = match &entry.manifest.origin {
         Origin::Kustomize { base, .. } => base,
         Origin::File | Origin::Helm { .. } | Origin::Packed { .. } => &entry.manifest.value,

@@ -2,18 +2,16 @@
 //!
 //! The build of a file proves nothing about its other readers, which can use other values or patches.
 
-use super::Review;
 use super::edits::Edits;
 use super::fate::Successors;
 use super::inert::Proofs;
 use super::uncompared::{Reason, Uncompared, affecting, is_among, is_documentation};
-use crate::field;
+use super::{Review, overridden, values};
 use crate::finding::{Finding, Severity};
 use crate::input::files;
-use crate::inventory::{Entry, Extent, FileState, Scope, Site, Snapshot, VOLUME_KEYS};
-use object::{Value, yaml};
+use crate::inventory::{Entry, Extent, FileState, Scope, Site, Snapshot};
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -46,24 +44,19 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         if let Some((subject, old)) = subject_of(review, path, states).zip(review.old.entries.first()) {
             found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
         }
-        let is_unread = states.iter().all(|state| state.is_checked && !state.is_read);
-        if is_unread
-            && !unknown.iter().any(|it| it.may_delete && is_among(it.inputs, path))
-            && edits_volumes(snapshots, path)
-        {
-            let subject = "the volumes in a file that no build reads, but that looks like the values of a Helm release";
+        let (named_by, others): (Vec<_>, Vec<_>) = unknown.iter().partition(|reader| is_among(reader.inputs, path));
+        if named_by.iter().any(|reader| reader.may_delete) {
+            continue;
+        }
+        if let Some(subject) = unseen_effect(review, snapshots, path, states) {
             found.push(about_file(state, &NO_SITE, affecting(subject, true)));
             continue;
         }
-        let (named_by, others): (Vec<_>, Vec<_>) = unknown.iter().partition(|reader| is_among(reader.inputs, path));
         if is_documentation(path) {
             continue;
         }
         let is_named = !named_by.is_empty();
         let is_read = states.iter().any(|state| state.is_read);
-        if named_by.iter().any(|reader| reader.may_delete) {
-            continue;
-        }
         // A link can lead to a directory.
         let is_manifest = is_read || states.iter().any(|state| state.is_link) || files::may_be_manifest(path);
         let risk = |reader: &&Reader| (reader.scope.covers(is_manifest), reader.may_delete);
@@ -86,17 +79,19 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
     found
 }
 
-/// Returns whether the edit of a file without objects changes the settings of a volume, or the names of its release.
-fn edits_volumes(snapshots: [&Snapshot; 2], path: &Path) -> bool {
-    let [Some(old), Some(new)] = snapshots.map(|snapshot| snapshot.get(path)) else { return false };
-    let [old, new] = [old, new].map(|state| state.text.as_ref().and_then(|text| yaml::parse(text.as_bytes()).ok()));
-    let settings = |values: &Option<Value>| {
-        let leaves = values.iter().filter(|it| it.get("apiVersion").is_none()).flat_map(|it| field::leaves("", it));
-        let is_key = |key: &str| VOLUME_KEYS.contains(&key) || ["fullnameOverride", "nameOverride"].contains(&key);
-        let found = leaves.filter(|(field, _)| field.split(['.', '[']).any(is_key));
-        BTreeMap::from_iter(found.map(|(field, value)| (field, value.clone())))
-    };
-    settings(&old) != settings(&new)
+/// Describes how the edit of a file can reach a deployer of which the repository has no trace.
+fn unseen_effect(
+    review: &Review,
+    snapshots: [&Snapshot; 2],
+    path: &Path,
+    states: &[&FileState],
+) -> Option<&'static str> {
+    match states.iter().any(|state| state.is_read) {
+        true => overridden::hides_edit(review, snapshots, path)
+            .then_some("data in a way that every known build overrides; something else may apply this directory"),
+        false => (states.iter().all(|state| state.is_checked) && values::may_lose_data(snapshots, path))
+            .then_some("a file that no build reads, but that looks like the values of a Helm release"),
+    }
 }
 
 /// Returns the deployers and the controllers of both revisions that have an unknown part.

@@ -20,7 +20,7 @@ pub(super) fn read(chart: &Path, is_wanted: &dyn Fn(&str) -> bool) -> Vec<File> 
 }
 
 /// Returns the path and the text of each template of a chart and of its dependencies.
-pub(super) fn templates(chart: &Path) -> Vec<(String, String)> {
+pub(in crate::repository) fn templates(chart: &Path) -> Vec<(String, String)> {
     let text = |(name, content): File| (name, String::from_utf8_lossy(&content).into_owned());
     read(chart, &is_template).into_iter().map(text).collect()
 }

@@ -1,8 +1,9 @@
 //! The `Chart.lock` of a local chart.
 
+use super::helmignore::Rules;
 use super::stage::read;
 use crate::repository::fields::{entries, list, text};
-use crate::repository::{Context, cache, wildcard};
+use crate::repository::{Context, cache};
 use object::{Value, json};
 use std::path::Path;
 
@@ -12,8 +13,7 @@ const FIELDS: [&str; 8] = ["name", "version", "repository", "condition", "tags",
 /// Returns the lock that a deployer sees, or null.
 pub(super) fn committed(context: &Context<'_>, chart: &Path) -> Value {
     let file = chart.join("Chart.lock");
-    let rules = std::fs::read_to_string(chart.join(".helmignore")).unwrap_or_default();
-    let is_left_out = rules.lines().any(|rule| wildcard::matches(rule.trim().trim_start_matches('/'), "Chart.lock"));
+    let is_left_out = Rules::of(chart).leave_out(&file);
     if !file.is_file() || is_left_out || context.work_trees.ignores(&file) { Value::Null } else { read(&file) }
 }
 

@@ -5,6 +5,7 @@ mod capabilities;
 mod contents;
 mod failure;
 mod flow;
+mod helmignore;
 mod kustomized;
 mod locate;
 mod lock;
@@ -17,6 +18,7 @@ mod stage;
 
 pub(crate) use actions::{calls, computes_with};
 pub(super) use capabilities::custom_types;
+pub(super) use contents::templates;
 pub(super) use failure::reports_syntax_error;
 pub(super) use locate::{locate_piped, mark_output};
 pub use remote::RemoteChart;

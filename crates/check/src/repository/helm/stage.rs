@@ -1,5 +1,6 @@
 //! Links a local chart and its dependencies into a temporary directory.
 
+use super::helmignore::Rules;
 use super::{RemoteChart, lock};
 use crate::coverage::Gap;
 use crate::input::files;
@@ -72,11 +73,13 @@ impl Stager<'_> {
             return Err(io::Error::other("the chart depends on itself"));
         }
         let builder = self.builder.filter(|_| parents.is_empty());
+        // A local dependency is packaged first, under its own rules.
+        let rules = &if parents.is_empty() { Rules::default() } else { Rules::of(chart) };
         let (subcharts, parents) = (staged.join("charts"), [parents, &[chart]].concat());
         std::fs::create_dir_all(&subcharts)?;
         for path in children(chart)? {
             if !["charts", "Chart.yaml", "requirements.yaml", ".git"].contains(&files::name(&path)) {
-                self.link(&path, staged)?;
+                self.link(&path, staged, rules)?;
             }
         }
         let mut present = if chart.join("charts").is_dir() { children(&chart.join("charts"))? } else { Vec::new() };
@@ -88,7 +91,7 @@ impl Stager<'_> {
         let committed = Vec::from_iter(present.iter().filter(is_committed).cloned());
         present.retain(|path| !is_lfs_pointer(path));
         for path in &present {
-            self.link(path, &subcharts)?;
+            self.link(path, &subcharts, rules)?;
         }
         let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
         let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
@@ -134,7 +137,7 @@ impl Stager<'_> {
         if kept.len() == listed.len() && requirements.is_null() {
             // If this file exists, it is empty or malformed, and Helm decides which.
             if chart.join("requirements.yaml").is_file() {
-                self.link(&chart.join("requirements.yaml"), staged)?;
+                self.link(&chart.join("requirements.yaml"), staged, rules)?;
             }
             return std::fs::copy(chart.join("Chart.yaml"), staged.join("Chart.yaml")).map(drop);
         }
@@ -142,13 +145,14 @@ impl Stager<'_> {
         std::fs::write(staged.join("Chart.yaml"), yaml::to_string_unfolded(&metadata))
     }
 
-    /// Links a file or a directory into `parent`, without the files that the source ignores.
-    fn link(&self, path: &Path, parent: &Path) -> io::Result<()> {
+    /// Links a file or a directory into `parent`, without the files that the source or the `rules` leave out.
+    fn link(&self, path: &Path, parent: &Path, rules: &Rules) -> io::Result<()> {
         let link = parent.join(path.file_name().unwrap_or_default());
         match self.ignore {
-            Some(_) if path.is_dir() && !path.is_symlink() => {
+            _ if rules.leave_out(path) => Ok(()),
+            _ if (self.ignore.is_some() || !rules.is_empty()) && path.is_dir() && !path.is_symlink() => {
                 std::fs::create_dir(&link)?;
-                children(path)?.iter().try_for_each(|child| self.link(child, &link))
+                children(path)?.iter().try_for_each(|child| self.link(child, &link, rules))
             }
             Some(ignore) if ignore.excludes(path) => Ok(()),
             _ => symlink(path, link),

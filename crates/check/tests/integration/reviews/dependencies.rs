@@ -89,3 +89,19 @@ fn a_deployed_library_chart_is_reported() {
         assert_eq!(severities(&report, "library chart"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_local_dependency_is_packaged_without_the_files_that_it_ignores() {
+    for rules in ["a.yaml", "/templates/*.yaml", "templates/", "/*.txt", "/a.yaml", "a.yaml/", "# a.yaml"] {
+        let new = umbrella(APPLICATION, "1.0.0");
+        std::fs::write(new.path().join("db/.helmignore"), rules).unwrap();
+        let report = compare(umbrella(APPLICATION, "1.0.0").path(), new.path());
+
+        let chart = new.path().join("chart");
+        let helm = |args: &[&str]| Command::new("helm").args(args).arg(&chart).output().unwrap();
+        assert!(helm(&["dependency", "update", "--skip-refresh"]).status.success());
+        let has_claim = String::from_utf8(helm(&["template"]).stdout).unwrap().contains("PersistentVolumeClaim");
+        expect(&report, r#""action":"delete""#, !has_claim);
+    }
+}

@@ -321,14 +321,6 @@ fn an_overlay_stays_a_root_below_another() {
     expect(&compare_path("prod", &prod, &[&prod[..], &canary].concat()), "data loss", false);
     let report = compare_path("prod", &[&prod[..], &canary].concat(), &[&prod[..], &moved].concat());
     expect(&report, "PersistentVolumeClaim/shop/data", true);
-    for (command, is_root) in [
-        ("kubectl apply -k prod", true),
-        ("cd ./$ENV\nkubectl apply -k .", true),
-        ("kustomize build prod | kubectl diff -f -", false),
-    ] {
-        let files = [&prod[..], &canary, &[("deploy.sh", command)]].concat();
-        expect(&compare_path("", &files, &[&files[..], &moved].concat()), "data loss", is_root);
-    }
 }
 
 #[test]

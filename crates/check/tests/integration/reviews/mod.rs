@@ -23,6 +23,7 @@ mod merges;
 mod obstacles;
 mod operations;
 mod operator;
+mod overrides;
 mod ownership;
 mod partial;
 mod prerequisites;

@@ -191,17 +191,6 @@ fn a_file_that_no_release_reads_may_have_the_values_of_a_chart() {
 }
 
 #[test]
-fn the_volumes_in_a_file_that_nothing_reads_may_be_those_of_a_release() {
-    let values = "{image: 'db:1', primary: {persistence: {enabled: true}}}";
-    for (edited, is_unknown) in
-        [(values.replace("true", "false"), true), ("a: b".to_owned(), true), (values.replace(":1", ":2"), false)]
-    {
-        let report = review(&[("apps/a.yaml", CONFIG_MAP), ("helm/db.yaml", values)], &[("helm/db.yaml", &edited)]);
-        assert_eq!(severities(&report, "looks like the values") == ["warning"], is_unknown, "{edited}: {report}");
-    }
-}
-
-#[test]
 fn an_assignment_in_a_rejected_name_is_masked() {
     let invalid = DEPLOYMENT.replace("image: web", "image: web, env: [{name: DB_PASSWORD=swordfish}]");
     let report = review(&[("a.yaml", DEPLOYMENT)], &[("a.yaml", &invalid)]);
