@@ -398,8 +398,11 @@ class Webhook(http.server.BaseHTTPRequestHandler):
         if "drops-updates" in BUGS and review["request"]["operation"] == "UPDATE":
             self.send_error(500)
             return
-        patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": Path(os.environ["LABEL_FILE"]).read_text()}}])
-        response = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
+        if "DENIAL_CODE" in os.environ:
+            response: Json = {"allowed": False, "status": {"code": int(os.environ["DENIAL_CODE"]), "message": "no"}}
+        else:
+            patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": Path(os.environ["LABEL_FILE"]).read_text()}}])
+            response = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
         body = json.dumps(review | {"response": response | {"uid": review["request"]["uid"]}}).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")

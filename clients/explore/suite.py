@@ -1212,8 +1212,9 @@ def test_a_webhook_must_not_fail_on_a_derived_deletion(work: Path) -> None:
     rule = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["DELETE"]}
     flags = optional_webhook(work, rule)
     (work / "webhook.json").write_text((work / "webhook.json").read_text().replace("Ignore", "Fail"))
-    result = explore(work, 2, *flags, "--operator=./settings.py", "--oracle=deletion", "small.yaml", LABEL_FILE=f"{work}/label")
-    expect(result.stderr, "a webhook fails on `small.yaml delete:small.yaml`")
+    arguments = [*flags, "--operator=./settings.py", "--oracle=deletion", "small.yaml"]
+    for failure in [{"LABEL_FILE": f"{work}/label"}, {"DENIAL_CODE": "500"}]:
+        expect(explore(work, 2, *arguments, **failure).stderr, "a webhook fails on `small.yaml delete:small.yaml`")
 
 
 def test_pending_pods_excuse_no_error_that_precedes_them(work: Path) -> None:

@@ -4,7 +4,7 @@ use crate::evidence::{is_setback, problems};
 use crate::recording::Recording;
 use crate::rig::{Line, ReconcilerError, Rejection, Topic, last_lines, service_account};
 use crate::run::Runner;
-use crate::state::{Id, Passwords, Symptom, mask_blocks, mask_paths, redact};
+use crate::state::{Id, Passwords, Symptom, mask_encoded, mask_paths, redact};
 use crate::{Error, Replay};
 use confidential::Redactor;
 use http::StatusCode;
@@ -110,7 +110,7 @@ impl Finding {
             }
         }
         let log = read_lossy(&self.log())?;
-        let lines = map_lines(&mask_blocks(secrets, &log), |line| secrets.redact(line));
+        let lines = map_lines(&mask_encoded(secrets, &log), |line| secrets.redact(line));
         fs::write(self.log(), passwords.mask(&secrets.without_fragments(&lines)))
     }
 

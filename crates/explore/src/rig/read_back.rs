@@ -92,12 +92,12 @@ fn lost_paths(path: &str, written: &Value, read: &Value) -> Vec<String> {
             let lost = fields.iter().flat_map(|(key, field)| lost_paths(&format!("{path}.{key}"), field, &read[key]));
             return lost.collect();
         }
+        Value::Array(list) if list.is_empty() => items(read).is_empty(),
         // Another version may have a map in the place of a list, and then does not keep the order.
         Value::Array(list) => {
             list.iter().all(|item| items(read).iter().any(|other| lost_paths(path, item, other).is_empty()))
         }
-        // A default may take the place of an empty value.
-        _ => written.is_null() || written == "" || is_same_scalar(written, read),
+        _ => written.is_null() || is_same_scalar(written, read),
     };
     if is_kept { Vec::new() } else { vec![path.to_owned()] }
 }
@@ -133,7 +133,7 @@ mod tests {
             (json!({"a": [{"b": 1, "c": 2}]}), json!({"a": [{"b": 1}]}), "spec.a"),
             (json!({"a": [1, 2]}), json!({"a": [2, 3, 1], "b": "default"}), ""),
             (json!({"a": false, "b": 0, "c": "", "d": {"e": []}}), json!({}), ""),
-            (json!({"a": "", "b": null}), json!({"a": "default", "b": 1}), ""),
+            (json!({"a": "", "b": null, "c": []}), json!({"a": "default", "b": 1, "c": [1]}), "spec.a spec.c"),
             (json!({"a": "1000m", "b": 0.5, "c": "1024Mi"}), json!({"a": "1", "b": "500m", "c": "1Gi"}), ""),
             (
                 json!({"a": "90s", "b": "2030-01-01T01:00:00+01:00"}),

@@ -4,7 +4,7 @@ use super::read_back::{LostField, lost_fields};
 use super::{Cluster, Load, Process, Topic, last_lines, secrets};
 use crate::edit::to_json;
 use crate::scenario::{Action, Manifest, Step};
-use crate::state::Id;
+use crate::state::{Id, WEBHOOK_ERROR};
 use client::{Client, DeleteParams, Patch, PatchParams};
 use futures_util::FutureExt;
 use object::Value;
@@ -135,7 +135,12 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<Vec<Lost
     }
     for manifest @ Manifest { id, object } in manifests {
         let rejected = |error: client::Error| {
-            StepError::Rejected(id.clone(), secrets::mask_rejection(&to_json(object), &error.to_string()))
+            let message = secrets::mask_rejection(&to_json(object), &error.to_string());
+            match error.status().filter(|status| status.code >= 500 && status.message.starts_with("admission webhook"))
+            {
+                Some(status) => StepError::Rejected(id.clone(), format!("{message} ({WEBHOOK_ERROR} {})", status.code)),
+                None => StepError::Rejected(id.clone(), message),
+            }
         };
         let resource = client.resource_of(manifest.api_version(), &id.kind).await;
         let resource = resource.map_err(rejected)?.ok_or_else(|| StepError::Unserved(id.clone()))?;

@@ -35,6 +35,15 @@ pub(super) fn replace_blocks(text: &str, mut replacement: impl FnMut(&str) -> St
     BLOCK.as_ref().map_or(text.into(), |block| block.replace_all(text, |found: &Captures<'_>| replacement(&found[0])))
 }
 
+/// Replaces each word of a text that encodes another text. `replacement` gets the word and that text.
+pub(super) fn replace_words(text: &str, replacement: impl Fn(&str, &str) -> String) -> Cow<'_, str> {
+    let replace = |found: &Captures<'_>| match printable(found[0].as_bytes()) {
+        decoded if decoded == found[0] => decoded.into_owned(),
+        decoded => replacement(&found[0], &decoded),
+    };
+    WORD.as_ref().map_or(text.into(), |word| word.replace_all(text, replace))
+}
+
 /// Returns a block of base64 as one word.
 pub(super) fn joined(block: &str) -> String {
     BREAK.as_ref().map_or(block.into(), |pattern| pattern.replace_all(block, "")).into_owned()

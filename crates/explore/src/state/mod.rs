@@ -36,13 +36,14 @@ pub(crate) use loss::{Losses, is_secret_value};
 pub(crate) use object::{Change, Object, is_lock};
 pub(crate) use order::ORDER;
 pub(crate) use passwords::{
-    CREDENTIAL_KEYS, Passwords, credentials, fields, is_unlike_name, mask_blocks, mask_paths, may_be_password,
+    CREDENTIAL_KEYS, Passwords, credentials, fields, is_unlike_name, mask_encoded, mask_paths, may_be_password,
     named_passwords, names_credential, redact,
 };
 pub(crate) use readiness::Readiness;
 pub(crate) use rules::Rules;
 pub(crate) use symbols::Symbols;
 pub use symptom::Symptom;
+pub(crate) use symptom::WEBHOOK_ERROR;
 pub(crate) use volatile::{is_volatile, uuids};
 
 use serde_json::Value;

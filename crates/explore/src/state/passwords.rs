@@ -1,10 +1,9 @@
 //! Tells passwords from the other values of Secrets, which are often the names of fields or objects too.
 
-use super::encoding::{joined, replace_blocks};
+use super::encoding::{joined, printable, replace_blocks, replace_words};
 use super::is_volatile;
 use confidential::Redactor;
 use regex::Regex;
-use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -162,15 +161,19 @@ pub(crate) fn mask_paths(secrets: &Redactor, text: &str) -> String {
 
 /// Returns a message without the values of Secrets.
 pub(crate) fn redact(secrets: &Redactor, message: &str) -> String {
-    secrets.without_fragments(&secrets.redact(&mask_blocks(secrets, message)))
+    secrets.without_fragments(&secrets.redact(&mask_encoded(secrets, message)))
 }
 
-/// Masks each block of base64 in which a line break hides a value of a Secret from the redactor.
-pub(crate) fn mask_blocks<'a>(secrets: &Redactor, text: &'a str) -> Cow<'a, str> {
-    replace_blocks(text, |block| {
-        let hides_value = secrets.redact(&joined(block)) != joined(&secrets.redact(block));
-        if hides_value { "***" } else { block }.to_owned()
-    })
+/// Masks the base64 in which a line break or a further encoding hides a value of a Secret from the redactor.
+pub(crate) fn mask_encoded(secrets: &Redactor, text: &str) -> String {
+    let is_nested = |word: &str, decoded: &str| secrets.redact(word) == word && secrets.redact(decoded) != decoded;
+    let masked = |part: &str, hides_value: bool| if hides_value { "***" } else { part }.to_owned();
+    let text = replace_blocks(text, |block| {
+        let word = joined(block);
+        let is_split = secrets.redact(&word) != joined(&secrets.redact(block));
+        masked(block, is_split || is_nested(&word, &printable(word.as_bytes())))
+    });
+    replace_words(&text, |word, decoded| masked(word, is_nested(word, decoded))).into_owned()
 }
 
 #[cfg(test)]
@@ -189,6 +192,17 @@ mod tests {
                 let message = format!("url: \"{}{line_break}{}\"", &encoded[..width], &encoded[width..]);
                 assert_eq!(redact(&secrets, &message), if is_masked { "url: \"***\"" } else { &message });
             }
+        }
+    }
+
+    #[test]
+    fn a_second_encoding_does_not_hide_a_value() {
+        let mut secrets = Redactor::default();
+        secrets.note_values(&"Xk93mQ7zLp".into());
+        for (password, is_masked) in [("Xk93mQ7zLp", true), ("not-stored", false)] {
+            let secret = format!(r#"{{"password":"{}"}}"#, BASE64_STANDARD.encode(password));
+            let message = format!("body: {} sent", BASE64_STANDARD.encode(secret));
+            assert_eq!(redact(&secrets, &message), if is_masked { "body: *** sent" } else { &message });
         }
     }
 

@@ -10,6 +10,8 @@ use std::fmt;
 
 /// Marks the `step` of a failed assertion as an invariant. The variants of [`Symptom`] are a released interface.
 const INVARIANT: &str = "invariant:";
+/// Precedes the status code in the message of a step that a webhook has denied with an internal error.
+pub(crate) const WEBHOOK_ERROR: &str = "an internal error, because its code is";
 
 /// The `status` of an exit that stands for a recovered panic.
 const PANIC: &str = "recovered panic";
@@ -82,7 +84,8 @@ impl Symptom {
     /// Returns the error of a step that has failed because a webhook has, rather than by a decision.
     pub(crate) fn webhook_failure(&self) -> Option<&str> {
         let Symptom::StepFailed { message, .. } = self else { return None };
-        ["conversion webhook for ", "failed calling webhook "].iter().any(|it| message.contains(it)).then_some(message)
+        let signs = ["conversion webhook for ", "failed calling webhook ", WEBHOOK_ERROR];
+        signs.iter().any(|sign| message.contains(sign)).then_some(message)
     }
 
     fn field(&self) -> Option<&str> {
