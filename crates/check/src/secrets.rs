@@ -458,7 +458,7 @@ pub(crate) fn mask_input(error: &str, input: &str, path: &str) -> String {
     let documents = input.split("\n---").filter(|document| declares_secret(document));
     let words: Vec<&str> = documents.flat_map(values_in).flat_map(|text| text.split(is_separator)).collect();
     let quoted = quoted_words(error, input);
-    mask_quotations(error, |word| {
+    mask_quotations(&mask_node(error), |word| {
         let follows_escape = || error.contains(&format!("\\{word}")) && quoted.iter().any(|end| word.ends_with(end));
         let is_in_path = path.split(is_separator).any(|step| step == word);
         let reveals = |secret: &&str| *secret == word || !is_in_path && overlaps(secret, word);
@@ -501,6 +501,16 @@ pub(crate) fn mask_quotations(error: &str, is_secret: impl Fn(&str) -> bool) -> 
         masked += &part[word.len()..];
     }
     masked
+}
+
+/// Masks all but the keys of the YAML with which kustomize ends an error. It has no quotation marks.
+fn mask_node(error: &str) -> String {
+    const NODE: &str = "node contents:";
+    let Some((start, node)) = error.split_once(NODE) else { return error.to_owned() };
+    let is_structure = |token: &str| token == "-" || token.strip_suffix(':').is_some_and(is_valid_key);
+    let mut tokens = Vec::from_iter(node.split_whitespace().map(|it| if is_structure(it) { it } else { MASK }));
+    tokens.dedup();
+    format!("{start}{NODE} {}", tokens.join(" "))
 }
 
 /// Masks each list such as `[66 61 99]`, which is how Go prints the bytes of an input.
@@ -680,6 +690,14 @@ mod tests {
         ] {
             let expected = if is_masked { error.replace("abc1", MASK) } else { error.to_owned() };
             assert_eq!(mask_input(error, input, ""), expected, "{input}");
+        }
+    }
+
+    #[test]
+    fn a_node_in_an_error_keeps_only_its_keys() {
+        for (node, expected) in [("- pin: a!b c", format!("- pin: {MASK}")), ("pin:abc1", MASK.to_owned())] {
+            let masked = mask_input(&format!("wrong node kind: node contents: {node}"), "", "");
+            assert_eq!(masked, format!("wrong node kind: node contents: {expected}"));
         }
     }
 

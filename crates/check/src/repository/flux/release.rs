@@ -4,7 +4,7 @@ use super::{Ignore, git_source, sources_of};
 use crate::coverage::Gap;
 use crate::finding::Severity;
 use crate::input::Manifest;
-use crate::inventory::{Opaque, Packaging, release_name};
+use crate::inventory::{Opaque, Packaging, Tool, release_name};
 use crate::repository::fields::{given, is_true, list, scalar, spec_of, text};
 use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
 use crate::repository::references::{References, ValuesSource, reference};
@@ -42,8 +42,8 @@ pub(in crate::repository) fn release(
     }
     release.add_values(spec.get("values"), owner.place("values"));
     release.add_flag_if(!is_true(spec, &["test", "enable"]), "--skip-tests");
-    let skips_schema = ["install", "upgrade"].iter().any(|action| is_true(spec, &[action, "disableSchemaValidation"]));
-    release.add_flag_if(skips_schema, "--skip-schema-validation");
+    let disables_schema = |action: &&str| is_true(spec, &[action, "disableSchemaValidation"]);
+    release.add_flag_if(next_actions(context, manifest).iter().any(disables_schema), "--skip-schema-validation");
     if context.sources.reviews {
         let mut flags = [&release.flags[..], &["--is-upgrade".to_owned()]].concat();
         flags.extend(is_true(spec, &["upgrade", "disableHooks"]).then(|| "--no-hooks".to_owned()));
@@ -54,6 +54,23 @@ pub(in crate::repository) fn release(
     release.post_renderers =
         list(spec, &["postRenderers"]).iter().filter_map(|it| it.get("kustomize")).cloned().collect();
     Some(release)
+}
+
+/// Returns the Helm actions with which Flux may apply a HelmRelease next. Only a review knows whether it exists.
+fn next_actions(context: &Context<'_>, manifest: &Manifest) -> &'static [&'static str] {
+    let is_same = |old: &Value| (old.namespace(), old.name()) == (manifest.value.namespace(), manifest.name());
+    let is_known = context.previous.iter().any(|old| old.tool == Tool::Helm && is_same(&old.object));
+    match context.sources.reviews {
+        false => &["install", "upgrade"],
+        true if is_known || context.previous.is_empty() => &["upgrade"],
+        true => &["install"],
+    }
+}
+
+/// Returns whether `--set` fails on a value, because the text after a comma is no further assignment.
+fn has_stray_comma(value: &str) -> bool {
+    let unescaped = value.replace(r"\\", "_").replace(r"\,", "_");
+    !value.starts_with('{') && unescaped.split(',').skip(1).any(|part| !part.is_empty() && !part.contains('='))
 }
 
 /// Returns the name of the release, which Flux shortens with a digest.
@@ -210,7 +227,13 @@ impl<'a> Reader<'a> {
         }
         let is_quoted = |text: &str| ['\'', '"'].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote));
         // Other users can read the arguments of a process, so the value of a Secret is treated as unknown.
-        let flag = match text.filter(|_| source.object[0] != "Secret") {
+        let is_secret = source.object[0] == "Secret";
+        let is_parsed = is_secret && self.context.follows_all() && !is_true(entry, &["literal"]);
+        if is_parsed && text.as_deref().is_some_and(has_stray_comma) {
+            let message = "Flux parses this value as `--set` does, so a comma in it needs a backslash";
+            self.owner.fail(&source.field, message, self.build);
+        }
+        let flag = match text.filter(|_| !is_secret) {
             Some(text) if is_true(entry, &["literal"]) => format!("--set-literal={path}={text}"),
             Some(text) if is_quoted(&text) => format!("--set-string={path}={}", text.trim_matches(['\'', '"'])),
             Some(text) => format!("--set={path}={text}"),

@@ -378,3 +378,29 @@ fn a_release_can_describe_its_own_artifact() {
     expect(&report, r#""rendered":1"#, true);
     expect(&report, r#""severity":"error""#, false);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn each_action_has_its_own_switch_for_the_schema() {
+    let chart = [CHART, (TEMPLATE, CONFIG_MAP), ("chart/values.schema.json", r#"{"additionalProperties": false}"#)];
+    for action in ["install", "upgrade"] {
+        let valid = format!("{RELEASE}  {action}: {{disableSchemaValidation: true}}\n");
+        let invalid = [("release.yaml", &*format!("{valid}  values: {{typo: 1}}"))];
+        let existing = [&chart[..], &[("release.yaml", &valid)]].concat();
+        for (files, performed) in [(&chart[..], "install"), (&existing, "upgrade")] {
+            let report = review(files, &invalid);
+            assert_eq!(severities(&report, "typo") == ["error"], action != performed, "{action}: {report}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_comma_in_the_value_of_a_secret_must_be_escaped() {
+    for (value, is_rejected) in [("a,b", true), (r"a\,b", false), ("{a,b}", false), ("a,b=c", false)] {
+        let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s, namespace: shop}\nstringData:";
+        let source = "valuesFrom: [{kind: Secret, name: s, valuesKey: a, targetPath: a}]";
+        let release = format!("{RELEASE}  {source}\n---\n{secret} {{a: '{value}'}}");
+        expect(&review(&[CHART, (TEMPLATE, CONFIG_MAP)], &[("release.yaml", &release)]), "a backslash", is_rejected);
+    }
+}
