@@ -268,6 +268,11 @@ def check_history(work: Path, code: int, bugs: str, *steps: str) -> str:
     return undisturbed(work, code, bugs, *steps, oracles=["history"]).stdout
 
 
+def test_a_command_that_stops_the_history_oracle_is_no_result(work: Path) -> None:
+    steps = ["run:kubectl create configmap license", "small.yaml"]
+    expect(undisturbed(work, 2, "", *steps, oracles=["history"]).stderr, "does not check the steps from")
+
+
 def test_no_oracle_excuses_a_loss_of_data(work: Path) -> None:
     fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
     for output in [inject(work, 1, "wipes", fault), check_history(work, 1, "wipes", "small.yaml", "large.yaml")]:

@@ -108,7 +108,28 @@ pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) 
         id.builtin_kind() == "Namespace" && id.name == object.namespace && !actions.iter().any(|it| it.declares(id))
     };
     let mut created = states.iter().skip(1).flat_map(|state| &state.created);
-    outlives_resource(object, actions, states) && !(is_dedicated && created.any(|new| is_own_namespace(&new.id)))
+    outlives_resource(object, actions, states, has_name)
+        && !(is_dedicated && created.any(|new| is_own_namespace(&new.id)))
+}
+
+/// Returns whether an object may be leaked: nothing shows that it is shared, or it keeps running.
+pub(crate) fn may_be_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
+    let is_running = object.is_workload() || matches!(object.builtin_kind(), "CronJob" | "Pod");
+    let may_belong = |old: &Object, name: &str| {
+        is_running || has_hash(&object.name) || labels(old).chain([&*old.id.name]).any(|text| text.contains(name))
+    };
+    object.builtin_kind() != "Job" && outlives_resource(object, actions, states, may_belong)
+}
+
+fn labels(object: &Object) -> impl Iterator<Item = &str> {
+    object.fields.iter().filter(|(path, _)| is_within(path, ".metadata.labels")).map(|(_, value)| state::text(value))
+}
+
+/// Returns whether an object has the name of a resource among the words of its own, or as a label.
+fn has_name(object: &Object, name: &str) -> bool {
+    // A label can start with the namespace.
+    let is_name = |text: &str| text.strip_suffix(name).is_some_and(|it| it.is_empty() || it.ends_with(['.', '_']));
+    words(&object.id.name).contains(&words(name)) || labels(object).any(is_name)
 }
 
 /// Returns a name in a form that contains the same form of each run of its words.
@@ -118,20 +139,19 @@ fn words(name: &str) -> String {
 
 /// Returns whether an object belongs to a custom resource that the steps remove, and has no reason to outlive it. It
 /// would have one if it held data or recorded the removal. A generated edit may also ask to retain the objects that have
-/// existed without it.
-pub(crate) fn outlives_resource(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
-    let has_name = |old: &Object, name: &str| {
-        let mut labels = old.fields.iter().filter(|(path, _)| is_within(path, ".metadata.labels"));
-        // A label can start with the namespace.
-        let is_name = |text: &str| text.strip_suffix(name).is_some_and(|it| it.is_empty() || it.ends_with(['.', '_']));
-        words(&old.id.name).contains(&words(name)) || labels.any(|(_, value)| is_name(state::text(value)))
-    };
+/// existed without it. `is_of` tests an object against the name of a resource.
+fn outlives_resource(
+    object: &Id,
+    actions: &[Action],
+    states: &[Checkpoint],
+    is_of: impl Fn(&Object, &str) -> bool,
+) -> bool {
     let is_child = |step: usize| {
         let resources = || actions[step - 1].manifests.iter().filter(|it| it.id.builtin_kind().is_empty());
         let mut versions = states[step - 1].objects.iter().filter(|old| object.stands_for(&old.id));
         versions.any(|old| {
             let belongs_to = |resource: &Id| {
-                has_name(old, &resource.name)
+                is_of(old, &resource.name)
                     || states.get(step).is_some_and(|after| still_refers_to(&old.id, resource, after))
             };
             !old.has_content() && resources().any(|resource| belongs_to(&resource.id))
@@ -792,8 +812,26 @@ mod tests {
             let state =
                 Checkpoint { objects: vec![child.into()], created: vec![namespace.into()], ..Checkpoint::default() };
             let (actions, states) = (steps("a1 -a1"), [Checkpoint::default(), state]);
-            assert!(outlives_resource(&id, &actions, &states));
+            assert!(may_be_leaked(&id, &actions, &states));
             assert_eq!(is_leaked(&id, &actions, &states), is_leak, "{id}");
+        }
+    }
+
+    #[test]
+    fn a_leftover_that_runs_or_resembles_its_resource_may_be_leaked() {
+        for (kind, metadata, expected) in [
+            ("Deployment", "name: worker", true),
+            ("Service", "name: worker", false),
+            ("Service", "name: worker-5be479c0", true),
+            ("Service", "name: worker, labels: {id: ns-a}", true),
+            ("Job", "name: worker-5be479c0", false),
+        ] {
+            let manifest = Manifest::of(&format!("{{apiVersion: v1, kind: {kind}, metadata: {{{metadata}}}}}"));
+            let object = Rules::default().reduce(to_json(&manifest.object)).unwrap();
+            let (id, state) = (object.id.clone(), Checkpoint { objects: vec![object.into()], ..Checkpoint::default() });
+            let states = [Checkpoint::default(), state.clone(), state];
+            assert!(!is_leaked(&id, &steps("a1 -a1"), &states), "{kind} {metadata}");
+            assert_eq!(may_be_leaked(&id, &steps("a1 -a1"), &states), expected, "{kind} {metadata}");
         }
     }
 

@@ -78,9 +78,9 @@ impl History<'_> {
         cases.retain(|case| case.candidate.edit.is_some());
         cases.sort_by_key(|case| case.candidate.rank);
         if cases.is_empty() {
-            search.warn(
-                "no edit was generated, because no step applies a custom resource whose spec has fields".to_owned(),
-            );
+            let message = "no edit was generated, which needs a step that applies a custom resource whose spec has \
+                fields, before any command changes objects";
+            search.warn(message.to_owned());
         }
         let mut tried: Vec<Tried> = Vec::new();
         for _ in 0..ROUNDS {
@@ -219,8 +219,9 @@ impl History<'_> {
                 }
                 let Some(candidates) = self.candidates(manifest, &[]) else { continue };
                 if index >= self.given.declarative_steps() {
-                    self.search
-                        .warn(format!("{} was not edited, because a command changes objects before it", manifest.id));
+                    let message =
+                        format!("{} was not edited, because a command changes objects before it", manifest.id);
+                    self.search.doubt(Some(Limit::Incomplete), message);
                     continue;
                 }
                 cases.extend(candidates.into_iter().map(|candidate| Case {

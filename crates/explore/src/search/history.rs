@@ -149,9 +149,11 @@ impl<'a> History<'a> {
         let (search, runs) = (self.search, reference.runs.read());
         let is_enabled = search.checks.oracles.contains(&Oracle::History);
         if let Some(command) = reference.sequence.actions.get(reference.declarative_steps()).filter(|_| is_enabled) {
-            search.warn(format!(
-                "the history oracle does not check the steps from `{command}` on, which changes objects"
-            ));
+            let message = format!(
+                "the history oracle does not check the steps from `{command}` on, which changes objects; \
+                pass those objects as manifests"
+            );
+            search.doubt(Some(Limit::Incomplete), message);
         }
         for actions in checked_prefixes(reference) {
             let steps = Sequence::describe(actions);
@@ -423,8 +425,10 @@ impl<'a> History<'a> {
             && run.symptoms.is_empty()
             && let Comparison::Compared { wrong, .. } = self.compare(actions, &run, REFERENCES)?
         {
-            let text =
-                format!("expected: the state of a new cluster after `{}`", Sequence::describe(&inputs::fresh(actions)));
+            let text = match &inputs::fresh(actions)[..] {
+                [] => "expected: the state of a new cluster".to_owned(),
+                steps => format!("expected: the state of a new cluster after `{}`", Sequence::describe(steps)),
+            };
             run.history.push(Line { topic: Topic::Step, text });
             run.symptoms = wrong;
         }

@@ -56,14 +56,9 @@ impl History<'_> {
         if !self.search.checks.oracles.contains(&Oracle::History) {
             return;
         }
-        let is_in_kept_namespace = |(object, _): (&Id, usize)| {
-            object.builtin_kind() != "Job"
-                && inputs::outlives_resource(object, actions, states)
-                && !inputs::is_leaked(object, actions, states)
-        };
         let may_be_omitted = |difference: &Symptom| {
             inputs::may_be_omitted(difference, tolerated, states)
-                || difference.surplus().is_some_and(is_in_kept_namespace)
+                || difference.surplus().is_some_and(|(object, _)| inputs::may_be_leaked(object, actions, states))
         };
         let steps = Sequence::describe(actions);
         for symptom in tolerated.iter().filter(|it| may_be_omitted(it) && self.is_new(it)) {

@@ -41,11 +41,13 @@ const SYMBOLS: &[u8] = b"!#$%&()*;<>?@^~";
 static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let name = format!("(?:{})", CREDENTIAL_KEYS.join("|").replace("key", "[_-]?key"));
     let url = r"://[^\s:/@]*:([^\s/]+)@";
+    // The drivers of Go for MySQL take an address without a scheme.
+    let dsn = r"\w:([^\s/:]\S*)@(?:tcp[46]?\(|unix\(|/)";
     let assignment = format!(r#"{name}["']?[ \t]*[=:][ \t]*["']?([^\s"';&]+)"#);
     // A line of two words, as Redis has it. The `proxy_pass` of nginx ends in a semicolon.
     let directive = format!(r#"^[ \t]*[\w.-]*{name}[ \t]+["']?([^\s"';=:][^\s"';]*)["']?[ \t]*$"#);
     let element = format!(r"{name}>([^\s<]+)</");
-    Regex::new(&format!("(?imR){url}|{assignment}|{directive}|{element}")).ok()
+    Regex::new(&format!("(?imR){url}|{dsn}|{assignment}|{directive}|{element}")).ok()
 });
 
 /// Matches what can stand in the place of a credential: a switch, a variable, a template or the path of a file.
@@ -215,7 +217,8 @@ mod tests {
             ("cookie", "QWZXKRMTPLVNBHGYDJSCFUEO", "QWZXKRMTPLVNBHGYDJSCFUEO"),
             ("password.txt", "swordfish\n", "swordfish"),
             ("app.ini", &format!("[security]\nsalt = {hex}\nport = 1"), hex),
-            ("dsn", "app:Xk93mQ7zLp41@tcp(db)/", "Xk93mQ7zLp41"),
+            ("login", "app:Xk93mQ7zLp41@db", "Xk93mQ7zLp41"),
+            ("dsn", "root:swordfish@tcp(db:3306)/shop", "swordfish"),
             ("userlist.txt", r#""app" "Zk8&pQ2;vL9(wX4<tR7""#, "Zk8&pQ2;vL9(wX4<tR7"),
             ("HASH_SALT", hex, hex),
             ("config", &format!(r#"{{"hashAlgorithm":"sha256","seed":"{hex}"}}"#), hex),
