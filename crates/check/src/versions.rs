@@ -28,8 +28,14 @@ pub struct Report {
 
 impl Report {
     /// Masks the values of Secrets. Every output format is written from a report.
-    pub(crate) fn new(mut outcome: Outcome, mut changes: Option<Vec<Change>>, secrets: &Secrets) -> Self {
-        secrets.redact(&mut outcome.findings, changes.as_deref_mut().unwrap_or_default());
+    pub(crate) fn new<'a>(
+        mut outcome: Outcome,
+        mut changes: Option<Vec<Change>>,
+        secrets: impl FnOnce() -> &'a Secrets,
+    ) -> Self {
+        if !outcome.findings.is_empty() || changes.is_some() {
+            secrets().redact(&mut outcome.findings, changes.as_deref_mut().unwrap_or_default());
+        }
         Report { outcome, versions: Vec::new(), changes }
     }
 

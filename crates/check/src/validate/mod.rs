@@ -17,7 +17,7 @@ use crate::inventory::{
 use crate::pipeline::{self, Job, Target};
 use crate::platform::CHART_OMISSION;
 use crate::proof::{self, Facts, Judgement};
-use crate::review::{self, Change, Edits, Effects, Renderings, Review, Unrelated, UpdateResult};
+use crate::review::{self, Change, Edits, Renderings, Review, Unrelated, UpdateResult};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::secrets::Secrets;
@@ -28,6 +28,7 @@ use alternatives::{Alternative, Reviewed, Variation};
 use object::Value;
 use object::internal::version::{self, Version};
 use std::borrow::Cow;
+use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -190,8 +191,8 @@ impl<'a> Check<'a> {
         let subjects = self.previous.into_iter().chain([current]);
         let manifests = subjects.flat_map(|subject| subject.input.manifests.iter().chain(subject.skipped)).chain(early);
         let credentials = settings.reviews.then(|| crate::credentials::of_inputs(all.iter().chain(&old_all)));
-        let secrets = &Secrets::of(manifests, read.chain(renderings.secrets()).chain(&credentials));
-        let review = Review {
+        let secrets = LazyCell::new(|| Secrets::of(manifests, read.chain(renderings.secrets()).chain(&credentials)));
+        let review = self.previous.map(|_| Review {
             old: whole_old,
             new: whole_new,
             pairing: reviewed,
@@ -199,10 +200,10 @@ impl<'a> Check<'a> {
             files: current.files,
             removed: current.removed,
             renderings,
-            secrets,
+            secrets: &secrets,
             settings,
-        };
-        let mut effects = if self.previous.is_some() { review.effects(edits) } else { Effects::default() };
+        });
+        let mut effects = review.as_ref().map(|review| review.effects(edits)).unwrap_or_default();
         let mut findings =
             [&input.findings[..], &self.sources.findings, &std::mem::take(&mut responses.sources)].concat();
         effects.take_uncompared(&mut findings, settings);
@@ -218,7 +219,7 @@ impl<'a> Check<'a> {
             before = self.judge(old, &self.diagnose(old, responses, None), None, &[], renderings);
         }
         let mut judged = self.judge(new, &diagnosed, change, &before, renderings);
-        if let Some(previous) = self.previous {
+        if let Some((previous, review)) = self.previous.zip(review) {
             if settings.reviews {
                 self.review_additions([old, new], &pairing, &mut judged, runner)?;
             }
@@ -260,7 +261,7 @@ impl<'a> Check<'a> {
             findings,
             failing,
         };
-        Ok(Report::new(outcome, settings.reviews.then_some(effects.changes), secrets))
+        Ok(Report::new(outcome, settings.reviews.then_some(effects.changes), || &secrets))
     }
 
     /// Replaces the paths in the temporary copy of the previous revision with those in the work tree.
