@@ -90,7 +90,9 @@ pub(crate) struct Deployer {
     pub random_inputs: BTreeSet<String>,
     /// In a review, a digest of the inputs of the local chart of a HelmRelease.
     pub chart_inputs: BTreeSet<String>,
-    /// How Flux packages that chart, if it is local.
+    /// In a review, the words of Argo CD's `kustomize.buildOptions` that its builds need.
+    pub build_options: BTreeSet<&'static str>,
+    /// How Flux packages the chart of a HelmRelease, if it is local.
     pub packaging: Option<Packaging>,
     /// An ApplicationSet generates it for the clusters that match any of these.
     pub cluster_selectors: Vec<Labels>,

@@ -123,6 +123,8 @@ pub(crate) struct FileState {
     /// It is `None` if the file cannot be read or Git ignores it. Such a file counts as changed.
     pub digest: Option<String>,
     pub is_link: bool,
+    /// Whether it is a link whose target is absolute, or is above the top of the work tree.
+    pub escapes: bool,
     /// Whether it is within the user's paths.
     pub is_checked: bool,
     /// Whether a build that is deployed has read it.

@@ -31,7 +31,16 @@ pub(crate) fn has_keep_policy(object: &Value) -> bool {
     object.annotation(RESOURCE_POLICY) == Some("keep")
 }
 
+fn survives_argo_cascade(object: &Value) -> bool {
+    has_argo_option(object, "Delete=false") || has_keep_policy(object) || is_crd(object)
+}
+
 impl Deployer {
+    /// Returns whether an object that it does not prune can still be deleted with it. Flux and Helm forget such an object.
+    pub fn endangers_orphan(&self, manifest: &Manifest) -> bool {
+        self.tool == Tool::Argo && self.tracks(manifest) && !survives_argo_cascade(&manifest.value)
+    }
+
     /// Returns whether it deletes one of its objects for a reason. An unknown setting is assumed to allow that.
     pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
         let is_kept_by_helm = has_keep_policy(object);
@@ -60,10 +69,7 @@ impl Deployer {
                 let cascades =
                     finalizers.iter().any(|name| name.starts_with(ARGO_FINALIZER) || may_equal(name, ARGO_FINALIZER))
                         || self.is_unknown(&["metadata", "finalizers"]);
-                (cascades || self.may_be_outdated())
-                    && !has_argo_option(object, "Delete=false")
-                    && !is_kept_by_helm
-                    && !is_crd(object)
+                (cascades || self.may_be_outdated()) && !survives_argo_cascade(object)
             }
             (Tool::ArgoSet, Removal::Prune) if !self.has_own_policy => true,
             (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]

@@ -15,6 +15,7 @@ use crate::input::origin::Origin;
 use crate::input::{Manifest, pod_spec_path, type_of};
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
+use crate::parallel;
 use crate::repository::fields::{entries, given, list, scalar, text};
 use crate::repository::is_filled_by_controller;
 use crate::settings::Settings;
@@ -41,12 +42,13 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
     let mut by_site = Objects::by_site(revision, |deployer| &deployer.site);
     for (site, members) in sites {
         let Some(mut objects) = by_site.remove(site) else { continue };
-        let references: Vec<_> =
-            members.iter().map(|(_, entry)| references(&entry.manifest.value, settings.reviews)).collect();
+        let references = parallel::map(&members, |(_, entry)| references(&entry.manifest.value, settings.reviews));
         for ((_, entry), references) in members.iter().zip(&references) {
             objects.used.extend(references.iter().map(|reference| reference.target(&entry.manifest.value)));
         }
-        for ((position, entry), references) in members.iter().zip(&references) {
+        let users = Vec::from_iter(members.iter().zip(&references));
+        let faults = parallel::map(&users, |&((position, entry), references)| {
+            let mut found = Vec::new();
             let mut warn = |field: &str, fault: String| {
                 let message = if field.is_empty() { fault } else { format!("{field}: {fault}") };
                 found.push((*position, Diagnostic::new(Severity::Warning, field, message).caused_by(Cause::Reference)));
@@ -68,7 +70,7 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
             }
             let selector_fault = objects.selector_fault(entry.manifest);
             let history = history.as_ref().filter(|_| selector_fault.is_none());
-            for (field, fault) in selector_fault.into_iter().chain(objects.rival(entry)) {
+            for (field, fault) in selector_fault.into_iter().chain(objects.rival(entry, settings.reviews)) {
                 warn(field, fault);
             }
             if settings.reviews && !is_remote(entry.manifest) {
@@ -80,7 +82,9 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
                     warn(&field, fault);
                 }
             }
-        }
+            found
+        });
+        found.extend(faults.into_iter().flatten());
         found.extend(allocations::conflicts(&members).into_iter().filter(|_| site.is_cluster));
         for (removed, is_deleted) in change.iter().flat_map(|it| [(it.deleted, true), (it.orphaned, false)]) {
             let own = removed.iter().filter(|(own, _)| *own == site);
@@ -260,21 +264,27 @@ impl<'a> Objects<'a> {
         self.in_namespace(service.value.namespace()).filter(|workload| selects(service, workload))
     }
 
-    /// Finds an earlier deployer that applies the same object with another specification.
-    fn rival(&self, entry: &Entry) -> Option<(&'static str, String)> {
+    /// Finds an earlier deployer that applies the same object with other content. Two roots may be meant for different
+    /// clusters, so they count only in a review, which lists their objects in one and excuses an existing conflict.
+    fn rival(&self, entry: &Entry, reviews: bool) -> Option<(&'static str, String)> {
         let (object, deployer) = (&entry.manifest.value, entry.deployer);
         let first = self.by_name.get(&name(entry.manifest)).filter(|_| self.site.is_cluster)?.first()?;
         let is_rival = first.deployer.name != deployer.name
-            && first.deployer.top().name == deployer.top().name
+            && (reviews || first.deployer.top().name == deployer.top().name)
             && ![first.deployer.tool, deployer.tool].contains(&Tool::User)
             && !first.manifest.is_chart_crd
             && !entry.manifest.is_chart_crd
             && first.manifest.value.get("apiVersion") == object.get("apiVersion")
             && first.manifest.kind() == entry.manifest.kind()
-            && ["spec", "data"].iter().any(|key| first.manifest.value.get(key) != object.get(key));
+            && content(&first.manifest.value) != content(object);
         let message = || format!("{} and {} both apply it, with different content", first.deployer.name, deployer.name);
         (is_rival && !object.name().is_empty() && !has_placeholder(object.name())).then(|| ("", message()))
     }
+}
+
+/// Returns the top-level fields of an object, except its metadata and its status.
+fn content(object: &Value) -> BTreeMap<&str, &Value> {
+    entries(object, &[]).filter(|(key, _)| !["metadata", "status"].contains(key)).collect()
 }
 
 /// Describes a key or a port that a target lacks. A controller may fill a target that has none.

@@ -4,6 +4,8 @@ use super::plan::Plan;
 use crate::finding::{Finding, Severity};
 use crate::input::place::Place;
 use crate::input::{Manifest, is_crd};
+use crate::inventory::Deployer;
+use std::sync::Arc;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum BuildOption {
@@ -18,13 +20,24 @@ impl BuildOption {
         outside.into_iter().chain(plan.charts.first().map(|chart| (BuildOption::Helm, chart.entry.place.clone())))
     }
 
-    /// Returns the severity of its use, or `None` if the repository enables it.
-    pub fn severity<'a>(self, manifests: impl Iterator<Item = &'a Manifest>) -> Option<Severity> {
-        let word = match self {
+    /// Returns the word that enables it.
+    pub fn word(self) -> &'static str {
+        match self {
             BuildOption::Unrestricted => "LoadRestrictionsNone",
             BuildOption::Helm => "enable-helm",
-        };
-        let mut severity = Severity::Note;
+        }
+    }
+
+    /// Returns the severity of its use, or `None` if the repository enables it. `previous` are the deployers before a
+    /// change. If none of them needs it, nothing shows that Argo CD has it.
+    pub fn severity<'a>(
+        self,
+        manifests: impl Iterator<Item = &'a Manifest>,
+        previous: &[Arc<Deployer>],
+    ) -> Option<Severity> {
+        let word = self.word();
+        let is_new = !previous.is_empty() && previous.iter().all(|old| !old.build_options.contains(word));
+        let mut severity = if is_new { Severity::Warning } else { Severity::Note };
         for manifest in manifests.filter(|manifest| !is_crd(&manifest.value)) {
             if object::json::to_string(&manifest.value).contains(word) {
                 return None;

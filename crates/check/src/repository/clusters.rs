@@ -84,7 +84,9 @@ pub(super) fn assemble(
         installation.read_gate(objects());
     }
     let options: HashSet<_> = live().flat_map(|node| &node.build.options).map(|(option, _)| *option).collect();
-    let disabled: HashMap<_, _> = options.into_iter().filter_map(|it| Some((it, it.severity(objects())?))).collect();
+    let reviewed = if context.sources.reviews { context.previous } else { &[] };
+    let disabled: HashMap<_, _> =
+        options.into_iter().filter_map(|it| Some((it, it.severity(objects(), reviewed)?))).collect();
     let has_policy = |node: &Node| node.deployer.object.at(&["spec", "syncPolicy", "applicationsSync"]).is_some();
     let has_own_policy = live().any(has_policy) && argo::allows_own_policy(objects());
     let has_long_names = live().any(|node| marks::has_long_name(&node.deployer));
@@ -131,6 +133,7 @@ pub(super) fn assemble(
         if context.sources.reviews {
             deployer.revisions.extend(revisions);
             deployer.paths.extend(needed);
+            deployer.build_options = node.build.options.iter().map(|(option, _)| option.word()).collect();
             deployer.chart_inputs = std::mem::take(&mut node.build.chart_inputs);
             deployer.random_inputs = std::mem::take(&mut node.build.random_inputs);
             let references = if deployer.tool == Tool::Helm { &applied } else { &declared };

@@ -53,6 +53,7 @@ pub use pull::{PullError, PullOptions, Pulled, pull};
 pub(crate) use reach::{may_be_equal, without_control_flow};
 pub(crate) use references::{data, is_filled_by_controller, is_stub};
 pub(crate) use sources::deploying_tool;
+pub(crate) use unknown_values::{kind_of, kinds_in};
 pub use variables::is_variable_name;
 
 use crate::coverage::{Coverage, Gap};

@@ -202,6 +202,11 @@ impl<'a> Planner<'a> {
             return;
         }
         self.plan.kustomizations.insert(directory.to_owned(), Value::Null);
+        for other in KUSTOMIZATIONS.map(|name| directory.join(name)).iter().filter(|it| it.is_file() && **it != path) {
+            let message = "kustomize fails on a directory with several kustomization files; delete one";
+            self.plan.errors.push(Finding::in_file(Severity::Error, &self.names.of(other), 0, message));
+            self.plan.inputs.extend(other.canonicalize());
+        }
         let mut written = self.read(&path).into_iter().next();
         if self.is_for_flux && self.depth == 0 {
             self.plan.warnings.extend(written.iter_mut().flat_map(flux::rewrite));
@@ -393,7 +398,9 @@ impl<'a> Planner<'a> {
             return self.fail(place, format!("{text}: no such file"));
         }
         self.plan.inputs.extend(path.canonicalize());
-        self.plan.unrestricted.extend((!path.starts_with(directory)).then(|| place.clone()));
+        // kustomize follows links before it compares the paths.
+        let is_outside = !paths::canonical(&path).starts_with(paths::canonical(directory));
+        self.plan.unrestricted.extend(is_outside.then(|| place.clone()));
         self.plan.files.insert(path);
         true
     }

@@ -35,6 +35,7 @@ pub(super) fn take(context: &Context<'_>, read: &HashSet<PathBuf>) -> Snapshot {
             name: context.names.of(path),
             digest: content.as_deref().map(cache::digest).filter(|_| !context.is_ignored(path)),
             is_link: path.is_symlink(),
+            escapes: escapes(context, path),
             is_checked: context.names.is_named(path),
             is_read: is_read(path),
             text: content.and_then(|content| text(path, content, is_read(path))),
@@ -64,6 +65,12 @@ pub(super) fn key(context: &Context<'_>, path: &Path) -> PathBuf {
         None if context.names.common_directory().starts_with(path) => PathBuf::new(),
         None => paths::relative(context.names.common_directory(), path),
     }
+}
+
+fn escapes(context: &Context<'_>, path: &Path) -> bool {
+    let Some((top, target)) = context.sources.work_tree.as_ref().zip(path.read_link().ok()) else { return false };
+    let leaves = |part: &Path| !paths::clean(&path.with_file_name("").join(part)).starts_with(top);
+    target.is_absolute() || target.ancestors().any(leaves)
 }
 
 /// Returns the content of a file, or the target that a link names.

@@ -69,10 +69,6 @@ pub(super) fn report(
         } else if !inputs.is_empty() && (*is_undeployed || *may_hold_data) || *is_undeployed && hides_data() {
             inputs.push(chart);
         } else {
-            // A release that is not in the repository can enable them.
-            for template in unused_templates(chart, rendered) {
-                build.opaque(Opaque::Defaults, vec![context.names.of(&template).into()]);
-            }
             continue;
         }
         // The first input names the unknown part.
@@ -86,7 +82,7 @@ fn is_values(file: &Path) -> bool {
 }
 
 /// Returns the kind of an object, or [`TEMPLATES`] if it has claim templates.
-fn kind_of(object: &Value) -> &str {
+pub(crate) fn kind_of(object: &Value) -> &str {
     if object.at(&["spec", TEMPLATES]).is_some() { TEMPLATES } else { type_of(object).2 }
 }
 
@@ -99,22 +95,8 @@ fn data_kinds(chart: &Path, depth: usize) -> BTreeSet<String> {
     own.chain(local.flat_map(|dependency| data_kinds(&dependency, depth + 1))).collect()
 }
 
-/// Returns the templates of a rendered chart that declare data which none of its objects has.
-fn unused_templates(chart: &Path, rendered: &[&Manifest]) -> Vec<PathBuf> {
-    let is_unused = |template: &PathBuf| {
-        let is_rendered = |kind: &String| {
-            rendered
-                .iter()
-                .any(|it| kind_of(&it.value) == kind && paths::canonical(it.file()) == paths::canonical(template))
-        };
-        !kinds_in(&std::fs::read_to_string(template).unwrap_or_default()).iter().all(is_rendered)
-    };
-    let templates = if rendered.is_empty() { Vec::new() } else { paths::expand(chart, "templates/**/*.y*ml") };
-    templates.into_iter().filter(is_unused).collect()
-}
-
-/// Like [`data_kinds`], for the text of some templates.
-fn kinds_in(text: &str) -> BTreeSet<String> {
+/// Returns the kinds of the claims and of the custom resources with data in the text of a template.
+pub(crate) fn kinds_in(text: &str) -> BTreeSet<String> {
     // A claim template can have a kind too, but that is indented.
     let declaration =
         if text.contains(TEMPLATES) { "\nkind: PersistentVolumeClaim" } else { "kind: PersistentVolumeClaim" };

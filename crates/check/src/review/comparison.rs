@@ -256,6 +256,7 @@ impl<'a> Comparison<'a, '_> {
                 Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
                 Fate::Orphaned => {
                     self.record(entry, site, Action::Orphan, Vec::new(), None);
+                    self.warn_if_tracked(entry, site);
                     let is_reported = review.settings.reviews && !is_accepted(review.settings, manifest, site);
                     self.effects.orphaned.extend(is_reported.then_some((site, *entry)));
                     continue;
@@ -266,6 +267,24 @@ impl<'a> Comparison<'a, '_> {
             self.record(entry, site, action, Vec::new(), review.loss_of_deletion(entry, &cause));
             let is_reported = action == Action::Delete && !survives && !is_accepted(review.settings, manifest, site);
             self.effects.deleted.extend(is_reported.then_some((site, *entry)));
+        }
+    }
+
+    /// Warns about orphaned data that a later change can delete. The files lack it then, so no review would show that.
+    fn warn_if_tracked(&mut self, entry: &Entry<'a>, site: &'a Site) {
+        let (review, Entry { manifest, deployer, .. }) = (self.review, *entry);
+        let remains = !matches!(self.successors.fate_of_deployer(deployer), Fate::Deleted(_));
+        let is_at_risk = remains && !deployer.is_unused() && deployer.endangers_orphan(manifest);
+        if review.settings.reviews && is_at_risk && review.loss_of_deletion(entry, "").is_some() {
+            let message = format!(
+                "{} does not prune it, but still tracks it, so deleting or renaming that Application can delete it; \
+                add the sync option Delete=false in an earlier change",
+                deployer.name
+            );
+            let severity =
+                if is_accepted(review.settings, manifest, site) { Severity::Note } else { Severity::Warning };
+            let finding = entry.finding(Diagnostic::new(severity, "", message));
+            self.effects.warn(&site.name, manifest.qualified_name(), finding);
         }
     }
 

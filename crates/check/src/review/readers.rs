@@ -9,11 +9,13 @@ use super::uncompared::{Reason, Uncompared, affecting, is_among, is_documentatio
 use super::{Review, overridden, values};
 use crate::finding::{Finding, Severity};
 use crate::input::files;
-use crate::inventory::{Entry, Extent, FileState, Scope, Site, Snapshot};
+use crate::inventory::{Entry, Extent, FileState, Scope, Site, Snapshot, Tool};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+
+const ESCAPES: &str = "it links out of the repository, so Argo CD fails to build every Application unless reposerver.allow.oob.symlinks is set";
 
 /// The site of a file whose deployer is not known at all.
 static NO_SITE: LazyLock<Site> = LazyLock::new(|| Site::of_root("."));
@@ -43,6 +45,13 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         let Some(state) = states.last() else { continue };
         if let Some((subject, old)) = subject_of(review, path, states).zip(review.old.entries.first()) {
             found.push(about_file(state, review.pairing.site(old.deployer), affecting(subject, true)));
+        }
+        if snapshots.map(|snapshot| snapshot.get(*path).is_some_and(|it| it.escapes && it.digest.is_some()))
+            == [false, true]
+        {
+            found.extend(
+                rejecting_site(review).map(|site| about_file(state, site, (Severity::Warning, ESCAPES.to_owned()))),
+            );
         }
         let (named_by, others): (Vec<_>, Vec<_>) = unknown.iter().partition(|reader| is_among(reader.inputs, path));
         if named_by.iter().any(|reader| reader.may_delete) {
@@ -79,6 +88,13 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
     found
 }
 
+/// Returns the site of an Application, unless the repository allows Argo CD to follow links out of it.
+fn rejecting_site<'a>(review: &Review<'a>) -> Option<&'a Site> {
+    let mut texts = review.files.values().filter_map(|state| state.text.as_ref());
+    let application = review.new.deployers.iter().find(|it| it.tool == Tool::Argo && !it.is_unused());
+    application.filter(|_| !texts.any(|text| text.contains("allow.oob.symlinks"))).map(|it| &it.site)
+}
+
 /// Describes how the edit of a file can reach a deployer of which the repository has no trace.
 fn unseen_effect(
     review: &Review,
@@ -87,6 +103,9 @@ fn unseen_effect(
     states: &[&FileState],
 ) -> Option<&'static str> {
     match states.iter().any(|state| state.is_read) {
+        true if values::has_unrendered_data(review, snapshots[0], path) => {
+            Some("data that no known release renders; a release that is not in the repository may have it")
+        }
         true => overridden::hides_edit(review, snapshots, path)
             .then_some("data in a way that every known build overrides; something else may apply this directory"),
         false => (states.iter().all(|state| state.is_checked) && values::may_lose_data(snapshots, path))

@@ -2,10 +2,12 @@
 //!
 //! A script or another tool can install any chart with a file that no build reads, so only the edit itself can tell.
 
+use super::Review;
 use super::uncompared::is_documentation;
 use crate::field;
 use crate::input::files;
-use crate::inventory::Snapshot;
+use crate::inventory::{FileState, Snapshot};
+use crate::repository::{kind_of, kinds_in};
 use object::{Value, yaml};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -31,6 +33,17 @@ pub(super) fn may_lose_data([before, after]: [&Snapshot; 2], path: &Path) -> boo
         true => edits_flags(old, new) || edits_values(path, old, new),
         false => !is_documentation(path) && edits_flags(old, new),
     }
+}
+
+/// Returns whether a file was a template with a claim or a custom resource that no release rendered.
+pub(super) fn has_unrendered_data(review: &Review, before: &Snapshot, path: &Path) -> bool {
+    let is_template = path.iter().any(|step| step == "templates")
+        && !files::name(path).starts_with('_')
+        && path.ancestors().any(|chart| before.contains_key(&chart.join("Chart.yaml")));
+    let Some(FileState { name, text: Some(text), .. }) = before.get(path).filter(|_| is_template) else { return false };
+    let rendered = review.old.entries.iter().map(|entry| entry.manifest).filter(|it| it.file() == name);
+    let rendered = BTreeSet::from_iter(rendered.map(|manifest| kind_of(&manifest.value)));
+    kinds_in(text).iter().any(|kind| !rendered.contains(&**kind))
 }
 
 /// Returns whether a setting of a volume differs among those that a command passes with `--set`.

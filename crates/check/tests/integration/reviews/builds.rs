@@ -331,3 +331,32 @@ fn argo_cd_expands_its_variables_in_common_labels() {
         expect(&report, r#""severity":"error""#, is_invalid);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_directory_can_have_only_one_kustomization_file() {
+    for deployer in [FLUX, APPLICATION] {
+        let files =
+            [("shop.yaml", deployer), ("apps/a.yaml", CONFIG_MAP), ("apps/kustomization.yaml", "resources: [a.yaml]")];
+        let report = review(&files, &[("apps/kustomization.yml", "resources: [a.yaml]")]);
+        assert_eq!(severities(&report, "several kustomization files"), ["error"], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_first_build_that_leaves_its_directory_is_a_warning() {
+    const LIST: &str = "apps/kustomization.yaml";
+    let files = [
+        ("shop.yaml", APPLICATION),
+        ("apps/a.yaml", CONFIG_MAP),
+        ("common/b.yaml", CLAIM),
+        (LIST, "resources: [a.yaml]"),
+    ];
+    let new = repository(&[&files[..], &[(LIST, "resources: [a.yaml, b.yaml]")]].concat());
+    std::os::unix::fs::symlink("../common/b.yaml", new.path().join("apps/b.yaml")).unwrap();
+    for (old, expected) in [(repository(&files).path(), "warning"), (new.path(), "note")] {
+        let report = compare(old, new.path());
+        assert_eq!(severities(&report, "LoadRestrictionsNone"), [expected], "{report}");
+    }
+}

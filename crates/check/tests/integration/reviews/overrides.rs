@@ -73,6 +73,6 @@ fn a_claim_that_no_release_renders_may_be_that_of_another() {
     let files = [&[CHART, ("release.yaml", RELEASE)], &templates[..]].concat();
     for ((file, text), is_unknown) in templates.into_iter().zip([true, false]) {
         let report = review(&files, &[(file, &text.replace("1Gi", "2Gi"))]);
-        expect(&report, "deployed values are unknown", is_unknown);
+        expect(&report, "no known release renders", is_unknown);
     }
 }

@@ -52,3 +52,28 @@ fn a_kept_object_belongs_to_the_previous_name_of_its_release() {
         expect(&review(&files, &[("release.yaml", &format!("{old}  {edit}"))]), CONFLICT, is_conflict);
     }
 }
+
+#[test]
+fn argo_cd_can_later_delete_the_data_that_it_does_not_prune() {
+    for (deployer, annotation, is_at_risk) in [
+        (APPLICATION, "argocd.argoproj.io/sync-options: Prune=false", true),
+        (APPLICATION, "argocd.argoproj.io/sync-options: 'Prune=false,Delete=false'", false),
+        (&APPLICATION.replace("prune: true", ""), "a: b", true),
+    ] {
+        let claim = CLAIM.replace("name: data", &format!("name: data, annotations: {{{annotation}}}"));
+        let report = review(&[("shop.yaml", deployer), ("apps/a.yaml", &claim)], &[("apps/a.yaml", CONFIG_MAP)]);
+        expect(&report, r#""action":"orphan""#, true);
+        assert_eq!(severities(&report, "still tracks it") == ["warning"], is_at_risk, "{report}");
+    }
+}
+
+#[test]
+fn a_new_root_must_not_overwrite_the_object_of_another() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {a: first}}";
+    let staging = APPLICATION.replace("name: shop", "name: staging").replace("path: apps", "path: staging");
+    for (copy, is_conflict) in [(secret, false), (&secret.replace("first", "second"), true)] {
+        let files = [("argo/shop.yaml", APPLICATION), ("apps/a.yaml", secret)];
+        let report = review(&files, &[("argo/staging.yaml", &staging), ("staging/a.yaml", copy)]);
+        assert_eq!(severities(&report, "both apply it") == ["warning"], is_conflict, "{report}");
+    }
+}

@@ -93,7 +93,7 @@ fn the_charts_on_which_kustomize_fails_are_errors() {
         ("valuesInline: {limits: {cpu: [1]}}", OPTIONAL_CLAIM, "cannot merge limits.cpu", "error"),
         ("valuesInline: {a: b}, valuesFile: empty.yaml", OPTIONAL_CLAIM, "valid YAML mapping", "error"),
         ("releaseName: db", &repeated, "kustomize fails on a duplicate key", "error"),
-        ("valuesFile: ../outside.yaml", OPTIONAL_CLAIM, "LoadRestrictionsNone", "note"),
+        ("valuesFile: ../outside.yaml", OPTIONAL_CLAIM, "LoadRestrictionsNone", "warning"),
     ] {
         let report = review_inflation("releaseName: db", new, template);
         assert_eq!(severities(&report, part), [severity], "{report}");

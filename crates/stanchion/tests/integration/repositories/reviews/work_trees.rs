@@ -309,3 +309,15 @@ fn a_path_that_the_change_deletes_can_be_named() {
     let output = repository.command(PROGRAM).args(["check", "--base", "HEAD", "typo"]).output().unwrap();
     assert_eq!(output.status.code(), Some(2), "{output:?}");
 }
+
+#[test]
+fn argo_cd_rejects_a_link_out_of_the_repository() {
+    let repository = Repository::new(&[("shop.yaml", &application("shop", "")), ("apps/a.yaml", &config_map("a"))]);
+    repository.commit();
+    let link = repository.root.path().join("apps/link");
+    for (target, is_rejected) in [("/bin/sh", true), ("../../other", true), ("../shop.yaml", false)] {
+        std::os::unix::fs::symlink(target, &link).unwrap();
+        assert_eq!(repository.reports("--base HEAD .", &[]).contains("links out of"), is_rejected, "{target}");
+        std::fs::remove_file(&link).unwrap();
+    }
+}
