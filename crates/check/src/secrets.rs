@@ -77,6 +77,10 @@ impl Secrets {
                 let is_blank = text.is_some_and(|text| text.trim_matches(['=', '"', '\'']).is_empty());
                 keys.extend((!is_valid_key(key) || is_generated && is_blank).then(|| key.to_owned()));
             }
+            // A wrong indentation moves the keys of an embedded file to the top, where no misspelt field has a digit.
+            let spilled =
+                entries(secret, &[]).map(|(key, _)| key).filter(|key| key.contains(|c: char| c.is_ascii_digit()));
+            keys.extend(spilled.map(str::to_owned));
             // A value of the wrong type or encoding is secret too.
             let written = entries(secret, &["data"]).chain(entries(secret, &["stringData"]));
             own.extend(

@@ -24,6 +24,8 @@ pub(crate) enum Opaque {
     Field,
     /// The objects are known, but these values can change them.
     Values,
+    /// The values have several YAML documents, of which the deployer's Helm may read only the first.
+    Documents,
     /// The Application lacks a patch or a parameter of its ApplicationSet, which can select other objects or files.
     Template,
     /// The objects of an installation are known, but those of an upgrade are not.
@@ -71,6 +73,7 @@ impl Opaque {
             Opaque::Lookup => "a chart that reads the cluster with `lookup`",
             Opaque::LookupOfData => "a chart whose data or generated passwords may depend on `lookup`",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
+            Opaque::Documents => "a Helm release whose values have several YAML documents",
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
             Opaque::Apis => "a chart whose objects depend on the cluster's version, or on APIs that it may have",
             Opaque::Variables => "a chart that was rendered with placeholders for unknown values",

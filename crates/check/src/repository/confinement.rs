@@ -38,6 +38,7 @@ pub(super) fn of_deployer(context: &Context<'_>, deployer: &Deployer, inputs: &[
         | Opaque::Release
         | Opaque::Build
         | Opaque::Defaults
+        | Opaque::Documents
         | Opaque::Omission
         | Opaque::Repository
         | Opaque::Transformer

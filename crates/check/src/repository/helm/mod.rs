@@ -3,6 +3,7 @@
 mod actions;
 mod capabilities;
 mod contents;
+mod documents;
 mod failure;
 mod flow;
 mod helmignore;
@@ -88,6 +89,8 @@ pub(super) struct Release {
     pub secret_values: Vec<Value>,
     /// Whether the layers replace the chart's `values.yaml`.
     pub replaces_defaults: bool,
+    /// Whether a string with values has several YAML documents.
+    pub has_split_text: bool,
     /// Further flags of `helm template`.
     pub flags: Vec<String>,
     /// The flags that replace `flags` in an upgrade, if a review needs that too.
@@ -179,6 +182,7 @@ impl Release {
             secret_values: Vec::new(),
             replaces_defaults: false,
             flags: Vec::new(),
+            has_split_text: false,
             upgrade_flags: None,
             common_metadata: None,
             post_renderers: Vec::new(),
@@ -216,8 +220,15 @@ impl Release {
 
     /// Adds the layer that a string at `place` contains. Returns whether it is a valid YAML mapping.
     pub fn add_text(&mut self, text: &str, place: &Place) -> bool {
-        let Ok(documents) = yaml::documents(text.as_bytes()) else { return false };
-        documents.into_iter().all(|yaml::Document { mut value, .. }| {
+        let Ok(all) = yaml::parse_all(text.as_bytes()) else { return false };
+        let mut all = Vec::from_iter(all.into_iter().map(|(value, _)| value));
+        if let Some(first) = documents::first_of_several(text.as_bytes()) {
+            self.has_split_text = true;
+            if self.builder() == Some(Tool::Flux) {
+                all = vec![first];
+            }
+        }
+        all.into_iter().all(|mut value| {
             self.unknowns.hide_encrypted(&mut value);
             self.add_values(Some(&value), place.embedded(text));
             matches!(value, Value::Object(_) | Value::Null)

@@ -4,7 +4,8 @@ use super::flow::ClusterFact;
 use super::revision::Clock;
 use super::stage::{self, Stager};
 use super::{
-    Location, Release, Values, capabilities, contents, failure, kustomized, locate, lookup, record, remote, revision,
+    Location, Release, Values, capabilities, contents, documents, failure, kustomized, locate, lookup, record, remote,
+    revision,
 };
 use crate::coverage::Gap;
 use crate::credentials;
@@ -403,6 +404,9 @@ impl<'a> Rendering<'a> {
             })?;
         }
         let layers: Vec<_> = release.values.iter().map(|layer| self.values(layer, chart)).collect::<Result<_, _>>()?;
+        if release.has_split_text {
+            documents::report(context, release, "a string with values", true, &mut self.build);
+        }
         let templates = LazyCell::new(|| contents::templates(&staged));
         let mut reads = lookup::Reads::default();
         if self.inspects_chart || self.installed.is_some() {
@@ -497,7 +501,11 @@ impl<'a> Rendering<'a> {
             // The staged file is a link to the user's.
             std::fs::remove_file(staged.join("values.yaml"))?;
             if !self.release.replaces_defaults {
-                std::fs::write(staged.join("values.yaml"), self.read_values(&defaults)?)?;
+                let text = self.read_values(&defaults)?;
+                if documents::first_of_several(&text).is_some() {
+                    documents::report(self.context, self.release, "values.yaml", false, &mut self.build);
+                }
+                std::fs::write(staged.join("values.yaml"), text)?;
             }
         }
         Ok(staged)
@@ -505,7 +513,7 @@ impl<'a> Rendering<'a> {
 
     /// Returns the name and the text of a layer.
     fn values(&mut self, layer: &Values, chart: &Path) -> Result<(String, Vec<u8>), RunError> {
-        Ok(match layer {
+        let (name, mut text) = match layer {
             Values::File(path) => (files::name(path).to_owned(), self.read_values(path)?),
             Values::Inline(fragment) => ("the values".to_owned(), yaml::to_string_unfolded(&fragment.value).into()),
             Values::Unknown => Default::default(),
@@ -513,7 +521,14 @@ impl<'a> Rendering<'a> {
                 None if !is_optional => return Err(RunError::Failed(format!("the chart has no values file {name}"))),
                 text => (name.clone(), [&text.unwrap_or_default()[..], b"\n"].concat()),
             },
-        })
+        };
+        if let Some(first) = documents::first_of_several(&text) {
+            documents::report(self.context, self.release, &name, true, &mut self.build);
+            if self.release.builder() == Some(Tool::Flux) {
+                text = yaml::to_string_unfolded(&first).into();
+            }
+        }
+        Ok((name, text))
     }
 
     /// Reads a values file. If Helm 4 would lose its last line, this adds a warning and a line break.

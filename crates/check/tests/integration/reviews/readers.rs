@@ -426,3 +426,11 @@ fn an_unused_component_with_data_may_be_added_from_outside() {
         assert_eq!(severities(&report, "not compared").contains(&"warning".into()), is_unknown, "{report}");
     }
 }
+
+#[test]
+fn a_key_that_leaves_the_data_of_a_secret_is_masked() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\n";
+    let report = review(&[("a.yaml", secret)], &[("a.yaml", &format!("{secret}Xk29fjq0Lm: admin\nstrinData: {{}}"))]);
+    expect(&report, "Xk29fjq0Lm", false);
+    expect(&report, "strinData", true);
+}

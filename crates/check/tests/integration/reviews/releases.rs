@@ -404,3 +404,32 @@ fn a_comma_in_the_value_of_a_secret_must_be_escaped() {
         expect(&review(&[CHART, (TEMPLATE, CONFIG_MAP)], &[("release.yaml", &release)]), "a backslash", is_rejected);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_deployer_may_read_only_the_first_document_of_its_values() {
+    let claim = format!("{{{{ if .Values.persist }}}}\n{CLAIM}{{{{ end }}}}");
+    let from_file = RELEASE.replace("chart: chart,", "chart: chart, valuesFiles: [own.yaml],");
+    let from_map = format!("{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: v}}]");
+    let application = APPLICATION.replace("path: apps", "path: chart, helm: {valueFiles: [../own.yaml]}");
+    let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: v, namespace: shop}, data: {values.yaml: VALUES}}";
+    for (deployer, file, part) in [
+        (&*from_file, "own.yaml", "data loss"),
+        (&from_map, "map.yaml", "data loss"),
+        (&application, "own.yaml", "several YAML documents"),
+        (RELEASE, "chart/values.yaml", "several YAML documents"),
+    ] {
+        let content =
+            |text: &str| if file == "map.yaml" { map.replace("VALUES", &format!("{text:?}")) } else { text.to_owned() };
+        for (old, new, is_split) in [
+            ("persist: true", "a: 1\n---\npersist: true", true),
+            ("persist: true", "---\n# A header.\n---\npersist: true", true),
+            ("persist: true\n---\na: 1", "a: 1\n---\npersist: true", true),
+            ("persist: true", "# A header.\n---\npersist: true\n---\n", false),
+        ] {
+            let files = [CHART, (TEMPLATE, &claim), ("shop.yaml", deployer), (file, &content(old))];
+            let report = review(&files, &[(file, &content(new))]);
+            assert_eq!(severities(&report, part).contains(&"warning".to_owned()), is_split, "{new}: {report}");
+        }
+    }
+}
