@@ -1011,14 +1011,14 @@ def test_a_resource_without_another_version_is_recreated_after_each_fault(work: 
 def test_a_pass_needs_a_change_to_which_the_operator_reacts(work: Path) -> None:
     arguments = ["--operator=./settings.py", "--fault=conflict", "run:kubectl apply -f small.yaml", "-ojson"]
     [doubt] = json.loads(explore(work, 2, *arguments).stdout)["doubts"]
-    assert doubt["limit"] == "unverified" and "still reacts to a Database" in doubt["message"], doubt
+    assert doubt["limit"] == "unverified" and "still reacts to the kind Database" in doubt["message"], doubt
 
 
 def test_a_pass_needs_a_further_reaction_to_an_updated_config_map(work: Path) -> None:
     for version in "12":
         (work / version).write_text(json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "key"}, "data": {"version": version}}))
     result = explore(work, 2, "--operator=./settings.py rotates-once", "--fault=conflict", "small.yaml", f"{work}/1", f"{work}/2")
-    expect(result.stderr, "nothing shows that the operator still reacts to a ConfigMap")
+    expect(result.stderr, "nothing shows that the operator still reacts to the kind ConfigMap")
 
 
 def test_a_probe_that_an_invariant_forbids_is_no_finding(work: Path) -> None:

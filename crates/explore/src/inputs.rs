@@ -112,11 +112,12 @@ pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) 
         && !(is_dedicated && created.any(|new| is_own_namespace(&new.id)))
 }
 
-/// Returns whether an object may be leaked: nothing shows that it is shared, or it keeps running.
+/// Returns whether an object may be leaked: nothing shows that it is shared, it keeps running, or it grants access.
 pub(crate) fn may_be_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
-    let is_running = object.is_workload() || matches!(object.builtin_kind(), "CronJob" | "Pod");
+    let is_active = object.is_workload()
+        || matches!(object.builtin_kind(), "CronJob" | "Pod" | "RoleBinding" | "ClusterRoleBinding");
     let may_belong = |old: &Object, name: &str| {
-        is_running || has_hash(&object.name) || labels(old).chain([&*old.id.name]).any(|text| text.contains(name))
+        is_active || has_hash(&object.name) || labels(old).chain([&*old.id.name]).any(|text| text.contains(name))
     };
     object.builtin_kind() != "Job" && outlives_resource(object, actions, states, may_belong)
 }
@@ -405,6 +406,18 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
         }
         _ => false,
     }
+}
+
+/// Returns whether a difference is in the `spec` of a custom resource that the operator has `written`, although the last
+/// step leaves its manifest as it was. That is no default of the resource, but probably work for another one.
+pub(crate) fn is_in_shared_spec(difference: &Symptom, actions: &[Action], written: &BTreeSet<Id>) -> bool {
+    let (Symptom::Field { object, field, .. }, [earlier @ .., last]) = (difference, actions) else { return false };
+    let version = |action: &Action| action.manifests.iter().find(|it| it.declares(object)).map(|it| it.object.clone());
+    let previous = earlier.iter().rev().find_map(version);
+    is_within(field, "spec")
+        && object.builtin_kind().is_empty()
+        && written.contains(object)
+        && previous.is_some_and(|previous| version(last).is_none_or(|current| current == previous))
 }
 
 /// Returns whether a name has a generated part, or a word that looks like a hash.
@@ -822,6 +835,7 @@ mod tests {
         for (kind, metadata, expected) in [
             ("Deployment", "name: worker", true),
             ("Service", "name: worker", false),
+            ("RoleBinding", "name: bob", true),
             ("Service", "name: worker-5be479c0", true),
             ("Service", "name: worker, labels: {id: ns-a}", true),
             ("Job", "name: worker-5be479c0", false),
@@ -832,6 +846,17 @@ mod tests {
             let states = [Checkpoint::default(), state.clone(), state];
             assert!(!is_leaked(&id, &steps("a1 -a1"), &states), "{kind} {metadata}");
             assert_eq!(may_be_leaked(&id, &steps("a1 -a1"), &states), expected, "{kind} {metadata}");
+        }
+    }
+
+    #[test]
+    fn only_the_edit_of_a_resource_excuses_its_spec() {
+        let object = steps("a1")[0].manifests[0].id.clone();
+        let written = BTreeSet::from([object.clone()]);
+        let extra = Symptom::Field { object, field: "spec.allow.1".into(), actual: Some("bob".into()), expected: None };
+        for (given, expected) in [("a1 b1 b2", true), ("a1 b1 -b1", true), ("a1 b1 a1", true), ("b1 a1 a2", false)] {
+            assert_eq!(is_in_shared_spec(&extra, &steps(given), &written), expected, "{given}");
+            assert!(!is_in_shared_spec(&extra, &steps(given), &BTreeSet::new()), "{given}");
         }
     }
 

@@ -61,7 +61,7 @@ impl Prober<'_> {
                 true => (Limit::Incomplete, "raise --time"),
                 false => (Limit::Unverified, "pass two manifests of it as steps, between which the operator has work"),
             };
-            let work = ignored.first().map_or("works".to_owned(), |kind| format!("reacts to a {kind}"));
+            let work = ignored.first().map_or("works".to_owned(), |kind| format!("reacts to the kind {kind}"));
             let message =
                 format!("nothing shows that the operator still {work} after a fault in `{sequence}`; {remedy}");
             self.search.doubt(Some(limit), message);

@@ -15,7 +15,7 @@ impl History<'_> {
         let ([.., before, after], Some((action, earlier))) = (states, actions.split_last()) else { return };
         let steps = Sequence::describe(actions);
         self.doubt_checksums(before, after, &steps);
-        self.doubt_omissions(actions, states, tolerated);
+        self.doubt_omissions(actions, run, tolerated);
         let mut hints = Vec::from_iter(needless_rollouts(after));
         let mut objects = BTreeSet::new();
         // A deleted Job is compared too, but it is not left behind.
@@ -52,12 +52,14 @@ impl History<'_> {
         }
     }
 
-    fn doubt_omissions(&self, actions: &[Action], states: &[Checkpoint], tolerated: &[Symptom]) {
+    fn doubt_omissions(&self, actions: &[Action], run: &Recording, tolerated: &[Symptom]) {
         if !self.search.checks.oracles.contains(&Oracle::History) {
             return;
         }
+        let (states, written) = (&run.checkpoints[..=actions.len()], run.written());
         let may_be_omitted = |difference: &Symptom| {
             inputs::may_be_omitted(difference, tolerated, states)
+                || inputs::is_in_shared_spec(difference, actions, &written)
                 || difference.surplus().is_some_and(|(object, _)| inputs::may_be_leaked(object, actions, states))
         };
         let steps = Sequence::describe(actions);
