@@ -4,12 +4,17 @@ use super::{Deployer, Entry, Site, Tool, has_usual_argo_namespace, identity};
 use crate::input::files::KUSTOMIZATIONS;
 use crate::input::is_namespaced;
 use crate::input::origin::Origin;
+use crate::repository::data;
 use crate::repository::fields::given;
+use crate::unknown::has_placeholder;
 use object::json;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+/// The label that marks a Secret of Argo CD.
+pub(crate) const SECRET_TYPE: &str = "argocd.argoproj.io/secret-type";
 
 /// The entries and the deployers of one revision.
 #[derive(Clone, Copy, Default)]
@@ -86,6 +91,8 @@ impl<'a> Pairing<'a> {
                 (
                     before.deployer.name == entry.deployer.name,
                     before.deployer.lasting_name() == entry.deployer.lasting_name(),
+                    // Two files that are applied by hand can be alternatives, and one can become a copy of the other.
+                    if entry.is_applied_by_hand() { shared_path } else { 0 },
                     before.manifest.value == entry.manifest.value,
                     // Two parents can apply one deployer with different settings.
                     before.deployer.lineage().map(|it| &it.name).eq(entry.deployer.lineage().map(|it| &it.name)),
@@ -113,7 +120,8 @@ impl<'a> Pairing<'a> {
                 // A kustomization or a chart that still exists prunes the object, wherever its file is now.
                 let is_pruned = !matches!(manifest.origin, Origin::File)
                     && !deployer.is_unreached()
-                    && deployer.top().root_file.as_ref().is_some_and(|file| roots.contains(file));
+                    && deployer.top().root_file.as_ref().is_some_and(|file| roots.contains(file))
+                    && deployer.top().root_file != entry.deployer.top().root_file;
                 let is_other_cluster =
                     deployer.site.is_cluster || rivals.contains(&(&deployer.site, &entry.deployer.site));
                 !paired.contains(position) && !is_pruned && !is_other_cluster
@@ -222,7 +230,9 @@ impl<'a> Pairing<'a> {
             let may_be_same = match (server(before), server(after)) {
                 _ if before.site.is_selection() && after.site.is_selection() => true,
                 (Some(old_url), Some(new_url)) => old_url == new_url,
-                (old_url, new_url) => old_url.or(new_url).is_some(),
+                (Some(url), None) => may_be_at(after, url, new),
+                (None, Some(url)) => may_be_at(before, url, old),
+                (None, None) => false,
             };
             if may_be_same || before.object.at(&["spec", "kubeConfig"]) != after.object.at(&["spec", "kubeConfig"]) {
                 self.respelled.insert((&before.site, before.name.as_str()), &after.site);
@@ -277,6 +287,19 @@ fn dropped_roots<'a>(old: Revision<'a>, new: Revision<'a>) -> HashSet<&'a Path> 
 fn kustomizations(revision: Revision<'_>) -> HashSet<&Path> {
     let read = revision.deployers.iter().flat_map(|deployer| &deployer.files).map(PathBuf::as_path);
     read.filter(|file| KUSTOMIZATIONS.iter().any(|name| file.ends_with(name))).collect()
+}
+
+/// Returns whether the cluster that an Application names can have a URL. A plain Secret of Argo CD can show another one.
+fn may_be_at(application: &Deployer, url: &str, revision: Revision) -> bool {
+    let name = given(&application.object, &["spec", "destination", "name"]);
+    let secrets = revision.entries.iter().map(|entry| &entry.manifest.value);
+    let mut clusters = secrets.filter(|it| it.str_at(&["metadata", "labels", SECRET_TYPE]) == Some("cluster"));
+    !clusters.any(|secret| {
+        let field = |key: &str| data(secret).find(|(own, _)| *own == key)?.1.filter(|text| !has_placeholder(text));
+        name.is_some()
+            && field("name").as_deref() == name
+            && field("server").is_some_and(|it| it.trim_end_matches('/') != url)
+    })
 }
 
 /// Returns whether a deployer is an Application whose destination is another cluster than its own.

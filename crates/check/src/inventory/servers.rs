@@ -94,7 +94,8 @@ impl<'a> Planner<'a> {
         let disputed: Vec<_> = available.iter().filter(|(_, copies)| copies.windows(2).any(differs)).collect();
         let has_previous = self.previous.iter().any(Option::is_some);
         let mut groups: Vec<Needs> = Vec::new();
-        for members in deployers {
+        let parts = deployers.flat_map(|members| if has_previous { self.split(members) } else { vec![members] });
+        for members in parts {
             let mut needs = Needs::default();
             needs.copies.extend(disputed.iter().map(|(identity, copies)| (**identity, self.closest(&members, copies))));
             if has_previous {
@@ -123,6 +124,20 @@ impl<'a> Planner<'a> {
             Server { members, context, borrowed, cluster: cluster.map_or("", |site| &site.name) }
         };
         groups.into_iter().map(server).collect()
+    }
+
+    /// Splits the entries of a deployer so that each part has one previous version of an object. The plain files of one
+    /// directory can be alternatives.
+    fn split(&self, members: Vec<usize>) -> Vec<Vec<usize>> {
+        let mut versions: HashMap<Identity, Vec<Option<&Value>>> = HashMap::new();
+        let mut parts: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+        for member in members {
+            let known = versions.entry(self.identity(member)).or_default();
+            let part = known.iter().position(|version| *version == self.previous[member]).unwrap_or(known.len());
+            known.extend((part == known.len()).then_some(self.previous[member]));
+            parts.entry(part).or_default().push(member);
+        }
+        parts.into_values().collect()
     }
 
     /// Returns the copies of each object that applies in a cluster. Only those of the best rank count.

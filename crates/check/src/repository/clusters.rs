@@ -154,6 +154,9 @@ pub(super) fn assemble(
         node.build.unevaluated.clear();
         let deployer = Arc::new(deployer);
 
+        if context.sources.reviews && deployer.tool == Tool::Argo {
+            super::duplicates::keep_last(&deployer, &mut node.build);
+        }
         for (option, place) in &node.build.options {
             node.build.findings.extend(disabled.get(option).map(|severity| option.finding(place, *severity)));
         }

@@ -1,9 +1,12 @@
 //! Finds objects that are defined twice, where one definition would overwrite the other.
 
+use super::fields::text;
+use super::{Build, tool_of};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::origin::Origin;
 use crate::input::{Manifest, type_of};
-use std::collections::HashMap;
+use crate::inventory::{self, Deployer};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// Returns the group, kind, namespace and name of an object, unless its name is generated.
@@ -20,6 +23,32 @@ pub(super) fn in_release(manifests: &[Manifest]) -> Vec<Finding> {
     repeated(manifests.iter().filter(is_kept), |_| "")
         .map(|(first, next)| report(Severity::Warning, first, next))
         .collect()
+}
+
+/// Leaves only the last copy of each object of an Application, as Argo CD does. Every copy of a deployer was followed.
+pub(super) fn keep_last(application: &Deployer, build: &mut Build) {
+    let namespace = text(&application.object, &["spec", "destination", "namespace"]);
+    let mut remaining: HashMap<_, Vec<usize>> = HashMap::new();
+    let mut overridden = HashSet::new();
+    for (position, manifest) in build.manifests.iter().enumerate() {
+        if manifest.value.name().is_empty() || tool_of(manifest).is_some() {
+            continue;
+        }
+        // A chart has a copy for each Kubernetes version, and other objects are for all of them.
+        let coincides = |earlier: &mut usize| {
+            let versions = [&build.manifests[*earlier].versions, &manifest.versions];
+            versions[0] == versions[1] || versions.iter().any(|it| it.is_empty())
+        };
+        let copies = remaining.entry(inventory::identity(&manifest.value, namespace)).or_default();
+        for earlier in copies.extract_if(.., coincides) {
+            overridden.insert(earlier);
+            build.findings.push(report(Severity::Warning, &build.manifests[earlier], manifest));
+        }
+        copies.push(position);
+    }
+    let mut positions = 0..;
+    let dropped = build.manifests.extract_if(.., |_| positions.next().is_some_and(|it| overridden.contains(&it)));
+    build.secrets.extend(dropped.filter(|manifest| manifest.kind() == "Secret").map(|secret| secret.value));
 }
 
 /// Checks plain files. Those of one directory may be alternatives, and different directories usually are.

@@ -85,6 +85,12 @@ pub(super) struct Declared<'a> {
     pub generated: Vec<Declared<'a>>,
 }
 
+/// Returns whether a URL is that of the API server within its own cluster.
+fn is_own_server(url: &str) -> bool {
+    let domain = url.split_once("://kubernetes.default").and_then(|(_, rest)| rest.split([':', '/']).next());
+    domain.is_some_and(|domain| ["", ".svc"].contains(&domain) || domain.starts_with(".svc."))
+}
+
 /// Returns the controller that deploys an object's declaration.
 pub(super) fn tool_of(manifest: &Manifest) -> Option<Tool> {
     deploying_tool(&manifest.value)
@@ -290,7 +296,7 @@ impl<'a> Declared<'a> {
         argo::name_cluster_placeholders(&mut unknowns);
         let named =
             given(&object, &["spec", "destination", "name"]).or(given(&object, &["spec", "destination", "server"]));
-        let is_remote = |name: &&str| *name != "in-cluster" && !name.contains("://kubernetes.default");
+        let is_remote = |name: &&str| *name != "in-cluster" && !is_own_server(name);
         let secret = given(&object, &["spec", "kubeConfig", "secretRef", "name"]);
         let secret = secret.map(|name| format!("{}/{name}", object.namespace()));
         let destination =

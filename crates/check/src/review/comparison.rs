@@ -17,7 +17,7 @@ use crate::proof::Doubt;
 use crate::repository::fields::list;
 use crate::settings::Settings;
 use object::Value;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 const DESELECTED: &str = "its ApplicationSet deletes it in each cluster that the selector no longer matches";
 const REMOVED: &str = "it is no longer in the files";
@@ -208,14 +208,18 @@ impl<'a> Comparison<'a, '_> {
         let review = self.review;
         let location = |entry: &Entry<'a>| (review.pairing.site(entry.deployer), review.identity(entry));
         let paired = (0..review.new.entries.len()).filter_map(|position| review.previous(position));
-        let surviving: HashSet<_> = paired.clone().map(location).collect();
-        let still_applied: HashSet<_> = paired.map(|entry| (location(entry), key(entry.deployer))).collect();
+        let mut surviving: HashMap<_, Vec<&Entry>> = HashMap::new();
+        paired.for_each(|entry| surviving.entry(location(entry)).or_default().push(entry));
         let added = review.new.entries.iter().enumerate().filter(|(position, _)| review.previous(*position).is_none());
         let added = Vec::from_iter(added.map(|(_, entry)| entry).filter(|it| !review.pairing.is_dropped(it.deployer)));
         for (_, entry) in review.pairing.removed(review.old) {
             let Entry { manifest, deployer, .. } = *entry;
             let site = review.pairing.site(deployer);
-            let survives = surviving.contains(&location(entry));
+            // A plain file with other content is an alternative, which is probably meant for another cluster.
+            let is_copy = |other: &&Entry| !entry.is_applied_by_hand() || other.manifest.value == manifest.value;
+            let survivors =
+                Vec::from_iter(surviving.get(&location(entry)).into_iter().flatten().copied().filter(is_copy));
+            let survives = !survivors.is_empty();
             let is_successor = |new: &&Entry| {
                 (new.manifest.name(), new.manifest.kind()) == (manifest.name(), manifest.kind())
                     && review.keeps_deployer(entry, new.deployer)
@@ -226,7 +230,7 @@ impl<'a> Comparison<'a, '_> {
                 _ if deployer.is_unused() && added.iter().any(is_successor) => continue,
                 Fate::Deleted(Trigger::Selector) => (Action::Delete, DESELECTED.to_owned()),
                 // The deployer had declared it twice.
-                _ if still_applied.contains(&(location(entry), key(deployer))) => continue,
+                _ if survivors.iter().any(|other| key(other.deployer) == key(deployer)) => continue,
                 Fate::Deleted(_) if survives && deployer.tool != Tool::User => (
                     Action::Recreate,
                     format!("{} deletes it, although another deployer applies it too", deployer.name),

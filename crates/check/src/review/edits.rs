@@ -3,7 +3,7 @@
 use super::derivation::{self, Derivation};
 use super::diff;
 use crate::input::{is_crd, type_of};
-use crate::inventory::pairing::{Pairing, Revision};
+use crate::inventory::pairing::{Pairing, Revision, SECRET_TYPE};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references::{self, Name};
 use crate::repository::fields::{nodes, spec_of, text};
@@ -104,15 +104,15 @@ impl<'a> Edits<'a> {
 
     /// Returns whether a Secret that registers a cluster with Argo CD is edited, or an object with a template for one.
     pub fn has_cluster(&self) -> bool {
-        const LABEL: &str = "argocd.argoproj.io/secret-type";
-        let is_cluster = |(key, labels): (&str, &Value)| key == "labels" && labels.str_at(&[LABEL]) == Some("cluster");
+        let is_cluster =
+            |(key, labels): (&str, &Value)| key == "labels" && labels.str_at(&[SECRET_TYPE]) == Some("cluster");
         let mut edits = self.objects.values().flatten();
         edits.any(|Edit { entry, fields, .. }| {
             let object = &entry.manifest.value;
             // The objects of a deployer are edits of their own, and a generator has the label in its selector.
             deploying_tool(object).is_none()
                 && (nodes(object, |_, part| is_crd(part)).any(is_cluster)
-                    || fields.iter().any(|field| field.contains(LABEL)))
+                    || fields.iter().any(|field| field.contains(SECRET_TYPE)))
         })
     }
 

@@ -168,3 +168,14 @@ spec: {{interval: 1h, path: './{path}', prune: true, targetNamespace: flux-syste
     assert_eq!(severities(&report, "RFC 1123"), ["error"], "{report}");
     expect(&report, r#""clusters":2"#, true);
 }
+
+#[test]
+fn the_secret_of_a_cluster_tells_whether_a_url_is_that_of_a_name() {
+    let secret = "{apiVersion: v1, kind: Secret, stringData: {name: prod, server: 'https://prod.example'}, \
+        metadata: {name: prod, labels: {argocd.argoproj.io/secret-type: cluster}}}";
+    let files = [("shop.yaml", APPLICATION), ("prod.yaml", secret), ("apps/a.yaml", CLAIM)];
+    for (host, has_moved) in [("prod", false), ("staging", true)] {
+        let edited = APPLICATION.replace("name: prod", &format!("server: 'https://{host}.example'"));
+        expect(&review(&files, &[("shop.yaml", &edited)]), r#""action":"orphan""#, has_moved);
+    }
+}

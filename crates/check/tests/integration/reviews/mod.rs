@@ -9,6 +9,7 @@ mod coverage;
 mod deletions;
 mod dependencies;
 mod derivations;
+mod duplicates;
 mod encryption;
 mod focus;
 mod generators;
