@@ -71,6 +71,8 @@ def reconcile(database: Json) -> None:
         declared = {key: value for key, value in database["spec"].items() if value}
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": database["metadata"] | {"labels": {"seen": "true"}}, "spec": declared})
         return
+    if "needs-tier" in BUGS and "tier" not in database["spec"]:
+        return
     if "needs-image" in BUGS:
         if "image" not in database["spec"]:
             print(f'ERROR Reconciler error {{"name": "{name}", "error": "no image"}}\n' * 4, flush=True)

@@ -1222,6 +1222,12 @@ def test_a_webhook_must_not_fail_on_a_derived_deletion(work: Path) -> None:
         expect(explore(work, 2, *arguments, **failure).stderr, "a webhook fails on `small.yaml delete:small.yaml`")
 
 
+def test_a_removal_must_not_stop_an_operator_without_a_log(work: Path) -> None:
+    (work / "db.yaml").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, tier: gold"))
+    arguments = [with_field(work, "tier: {type: string, enum: [gold]}"), "--operator=./settings.py needs-tier", "--edits=2"]
+    expect(explore(work, 2, *arguments, f"{work}/db.yaml").stderr, "no longer reconciles Database default/db", "without spec.tier")
+
+
 def test_pending_pods_excuse_no_error_that_precedes_them(work: Path) -> None:
     (work / "db.yaml").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, image: db"))
     arguments = [with_field(work, "image: {type: string, enum: [db]}"), "--operator=./settings.py needs-image", "--pending-pods", "--edits=2"]

@@ -643,7 +643,7 @@ impl Run<'_> {
             state.rejections.keep_only_recurring();
         }
         state.activity.unresolved = state.rejections.unresolved(self.runner.rules.strictness);
-        state.activity.failing = self.log_watch.failing();
+        state.activity.failing = self.log_watch.end_step(state.is_injected);
         state.activity.rest = self.clock.quiet;
         let next = Activity { revision: state.journal.revision(), ..Activity::default() };
         self.activities.push(std::mem::replace(&mut state.activity, next));

@@ -28,7 +28,9 @@ impl fmt::Display for Shortcoming<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Shortcoming::Rejected(request) => write!(f, "the server rejected {request}"),
-            Shortcoming::Failing { name, .. } => write!(f, "the log has a recurring \"Reconciler error\" for {name:?}"),
+            Shortcoming::Failing { name, .. } => {
+                write!(f, "the log has a failed handler or a recurring \"Reconciler error\" for {name:?}")
+            }
             Shortcoming::Unready { id, .. } => write!(f, "{id} never became ready"),
             Shortcoming::Unwatched(resource) => write!(f, "the operator does not watch {resource} again"),
             Shortcoming::Childless => f.write_str("the operator created no object"),
@@ -79,6 +81,11 @@ pub(crate) fn silently_stopped(
 /// Returns whether a reconciliation keeps failing at the end of some steps, although no Pod is awaited.
 pub(crate) fn fails_without_pods(course: Course<'_>) -> bool {
     !failing(course).is_empty() && !course.checkpoints.last().is_some_and(has_unready_pods)
+}
+
+/// Returns whether the operator has neither created an object nor reported a problem in some steps.
+pub(crate) fn is_idle(course: Course<'_>) -> bool {
+    course.children().is_empty() && course.checkpoints.last().is_none_or(|state| problems(state).is_empty())
 }
 
 /// Returns whether a custom resource is not ready, although it reports no problem and no Pod is awaited.

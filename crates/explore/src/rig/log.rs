@@ -1,4 +1,4 @@
-//! Follows the operator's log for the failures that controller-runtime catches, which show in no request.
+//! Follows the operator's log for the failures that controller-runtime and kopf catch, which show in no request.
 
 use super::streak::Streak;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,11 +14,14 @@ pub(crate) struct LogWatch {
     pub has_panicked: bool,
     /// The failed reconciliations, by the name of their resource.
     failures: BTreeMap<String, Streak>,
+    /// The handlers of kopf that have failed in this step, each after the name of its resource, and whether that is final.
+    /// kopf retries the others only after a minute.
+    handlers: BTreeMap<(String, String), bool>,
     /// The operator's idle time since the last change.
     quiet: Duration,
 }
 
-/// A line in which controller-runtime reports a failed reconciliation.
+/// A line in which controller-runtime or kopf reports a failed reconciliation.
 pub(crate) struct ReconcilerError<'a> {
     /// The name of the resource.
     pub name: &'a str,
@@ -28,18 +31,42 @@ pub(crate) struct ReconcilerError<'a> {
 
 impl<'a> ReconcilerError<'a> {
     pub fn parse(line: &'a str) -> Option<Self> {
+        if let Some(HandlerResult { name, outcome, .. }) = HandlerResult::parse(line) {
+            return outcome.starts_with("failed").then_some(ReconcilerError { name, message: Some(outcome) });
+        }
         // JSON and zap's console format have the first key, and klog has the second.
-        let field = |keys: [&str; 2]| {
-            let (_, rest) = keys.iter().find_map(|key| line.split_once(key))?;
-            let (_, text) = rest.split_once('"')?;
-            let (end, _) = text.match_indices('"').find(|(end, _)| !text[..*end].ends_with('\\'))?;
-            Some(&text[..end])
-        };
+        let field = |keys: [&str; 2]| keys.iter().find_map(|key| quoted_after(line, key));
         line.contains("Reconciler error").then(|| ReconcilerError {
             name: field(["\"name\":", " name="]).unwrap_or_default(),
             message: field(["\"error\":", " err="]),
         })
     }
+}
+
+/// A line such as `[default/db] Handler 'create' succeeded.`
+struct HandlerResult<'a> {
+    name: &'a str,
+    handler: &'a str,
+    outcome: &'a str,
+}
+
+impl<'a> HandlerResult<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let (start, rest) = line.split_once("Handler '")?;
+        let (handler, outcome) = rest.split_once("' ")?;
+        let prefixed = start.strip_suffix("] ").and_then(|start| start.rsplit(['[', '/']).next());
+        let outcome =
+            if outcome.starts_with("failed with an exception and will ignore") { "succeeded" } else { outcome };
+        let name = prefixed.or_else(|| quoted_after(line.split_once("\"object\":")?.1, "\"name\":"))?;
+        Some(HandlerResult { name, handler, outcome })
+    }
+}
+
+/// Returns the text within the quotation marks that follow a key.
+fn quoted_after<'a>(line: &'a str, key: &str) -> Option<&'a str> {
+    let (_, text) = line.split_once(key)?.1.split_once('"')?;
+    let (end, _) = text.match_indices('"').find(|(end, _)| !text[..*end].ends_with('\\'))?;
+    Some(&text[..end])
 }
 
 impl LogWatch {
@@ -56,6 +83,14 @@ impl LogWatch {
 
     fn read(&mut self, line: &str) {
         self.has_panicked |= line.contains("Observed a panic");
+        if let Some(HandlerResult { name, handler, outcome }) = HandlerResult::parse(line) {
+            let key = (name.to_owned(), handler.to_owned());
+            if outcome.starts_with("succeeded") {
+                self.handlers.remove(&key);
+            } else if outcome.starts_with("failed") && !outcome.starts_with("failed temporarily") {
+                self.handlers.insert(key, outcome.starts_with("failed permanently") || outcome.contains("will stop"));
+            }
+        }
         if let Some(ReconcilerError { name, .. }) = ReconcilerError::parse(line) {
             let streak = Streak::extend(self.failures.get(name).copied(), self.quiet);
             self.failures.insert(name.to_owned(), streak);
@@ -75,9 +110,12 @@ impl LogWatch {
         self.failures.values().any(|streak| !streak.recurs(self.quiet))
     }
 
-    /// Returns the names of the resources whose reconciliation keeps failing.
-    pub fn failing(&self) -> BTreeSet<String> {
-        self.failures.iter().filter(|(_, streak)| streak.recurs(self.quiet)).map(|(name, _)| name.clone()).collect()
+    /// Returns the names of the resources whose reconciliation keeps failing at the end of a step. A fault excuses a
+    /// handler that kopf will retry.
+    pub fn end_step(&mut self, has_fault: bool) -> BTreeSet<String> {
+        let handlers = std::mem::take(&mut self.handlers).into_iter().filter(|(_, is_final)| *is_final || !has_fault);
+        let recurring = self.failures.iter().filter(|(_, streak)| streak.recurs(self.quiet));
+        recurring.map(|(name, _)| name.clone()).chain(handlers.map(|((name, _), _)| name)).collect()
     }
 }
 
@@ -91,6 +129,29 @@ mod tests {
             [r#"Reconciler error {"level":"error", "error": "no \"a\""}"#, r#""Reconciler error" err="no \"a\"" b="c""#]
         {
             assert_eq!(ReconcilerError::parse(line).unwrap().message, Some(r#"no \"a\""#));
+        }
+    }
+
+    #[test]
+    fn a_handler_of_kopf_fails_until_it_succeeds() {
+        for format in [
+            "[2027-01-09 10:14:56,168] kopf.objects [ERROR   ] [default/a] Handler 'create' OUTCOME",
+            r#"{"message": "Handler 'create' OUTCOME", "object": {"kind": "Db", "name": "a"}}"#,
+        ] {
+            for (outcomes, has_fault, is_failing) in [
+                ("failed permanently: no size", true, true),
+                ("failed with an exception. Will retry.", false, true),
+                ("failed with an exception. Will retry.", true, false),
+                ("failed with an exception. Will retry.|succeeded.", false, false),
+                ("failed with an exception and will stop now: no size", true, true),
+                ("failed with an exception and will ignore it: no size", false, false),
+                ("failed temporarily: not ready", false, false),
+            ] {
+                let mut watch = LogWatch::default();
+                outcomes.split('|').for_each(|outcome| watch.read(&format.replace("OUTCOME", outcome)));
+                assert_eq!(watch.end_step(has_fault).contains("a"), is_failing, "{outcomes} {format}");
+                assert!(watch.end_step(has_fault).is_empty());
+            }
         }
     }
 
@@ -117,7 +178,7 @@ mod tests {
                         _ => watch.set_quiet(watch.quiet + Duration::from_millis(100)),
                     }
                 }
-                assert_eq!(watch.failing().contains("a"), is_failing, "{events} {line}");
+                assert_eq!(watch.end_step(false).contains("a"), is_failing, "{events} {line}");
             }
         }
     }

@@ -302,6 +302,10 @@ impl History<'_> {
         }
         let (fresh, failure) = (self.fresh_state(actions)?, self.silent_failure_when_new(actions)?);
         let has_failed = failure.is_some();
+        // An operator that needed no object without the field would have deleted those of the edited cluster.
+        let is_stopped_by_removal = failure.as_ref().is_some_and(|failure| failure.is_idle)
+            && case.candidate.edit.as_ref().is_some_and(|edit| edit.value.is_none() && !edit.pauses())
+            && run.activities[actions.len()].writes.iter().all(|write| action.declares(&write.id));
         let is_independent_of_pods = failure.is_some_and(|failure| failure.is_independent_of_pods);
         let fails_when_new = |id: &Id| match &fresh {
             Some(fresh) => shortcoming::is_silently_unready(fresh, id),
@@ -310,7 +314,9 @@ impl History<'_> {
             }
         };
         let enables = case.candidate.edit.as_ref().is_some_and(Edit::enables);
-        for id in shortcoming::silently_stopped(course, enables, is_independent_of_pods, fails_when_new) {
+        let mut stopped = shortcoming::silently_stopped(course, enables, is_independent_of_pods, fails_when_new);
+        stopped.extend(course.resources().filter(|id| is_stopped_by_removal && fails_when_new(id)));
+        for id in stopped {
             let error = last_error(run, &id.name).map(|error| format!(" ({error})")).unwrap_or_default();
             let message = format!(
                 "the operator no longer reconciles {id} after `{action}`{error}, and reports no problem in its status; \

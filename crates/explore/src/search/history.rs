@@ -72,6 +72,8 @@ pub(super) struct Failure {
     pub unresolved: BTreeSet<Rejection>,
     /// Whether a reconciliation keeps failing although no Pod is awaited.
     pub is_independent_of_pods: bool,
+    /// Whether the operator does nothing, and reports no problem.
+    pub is_idle: bool,
 }
 
 pub(super) enum Comparison {
@@ -242,8 +244,9 @@ impl<'a> History<'a> {
                 }
             } else {
                 let is_independent_of_pods = shortcoming::fails_without_pods(sample.course());
-                fresh.failure =
-                    Some(Failure { symptoms: sample.symptoms, unresolved: sample.unresolved, is_independent_of_pods });
+                let is_idle = shortcoming::is_idle(sample.course());
+                let Recording { symptoms, unresolved, .. } = sample;
+                fresh.failure = Some(Failure { symptoms, unresolved, is_independent_of_pods, is_idle });
             }
         }
         Ok(fresh.clone())

@@ -286,7 +286,10 @@ fn normalize(value: &mut Value, mut place: Place<'_>) {
             if let Some(volatile) = VOLATILE.as_ref().filter(|_| text.len() > 18) {
                 let replacement = |found: &Captures<'_>| {
                     let placeholder = if found[0].len() == text.len() { Object::VOLATILE } else { "*" };
-                    place.literals.get(&found[0]).map_or(placeholder, String::as_str)
+                    // An operator may write a time in another notation.
+                    let is_same_time = |time| place.literals.iter().find(|it| it.parse().ok() == Some(time));
+                    let respelled = || found[0].parse::<jiff::Timestamp>().ok().and_then(is_same_time);
+                    place.literals.get(&found[0]).or_else(respelled).map_or(placeholder, String::as_str)
                 };
                 *text = volatile.replace_all(text, replacement).into_owned();
             }
@@ -402,6 +405,9 @@ mod tests {
         let object = json!({"metadata": {}, "data": format!("{own} {}", own.replace('1', "2"))});
         let reduced = Rules::default().with_literals(own).reduce(object).unwrap();
         assert_eq!(reduced.fields[".data"], format!("{own} * *"));
+        let respelled = json!({"metadata": {}, "data": "2020-01-01T01:00:00+01:00"});
+        let reduced = Rules::default().with_literals(own).reduce(respelled).unwrap();
+        assert_eq!(reduced.fields[".data"], "2020-01-01T00:00:00Z");
     }
 
     #[test]
