@@ -31,14 +31,16 @@ pub(crate) fn has_keep_policy(object: &Value) -> bool {
     object.annotation(RESOURCE_POLICY) == Some("keep")
 }
 
-fn survives_argo_cascade(object: &Value) -> bool {
-    has_argo_option(object, "Delete=false") || has_keep_policy(object) || is_crd(object)
-}
-
 impl Deployer {
     /// Returns whether an object that it does not prune can still be deleted with it. Flux and Helm forget such an object.
     pub fn endangers_orphan(&self, manifest: &Manifest) -> bool {
-        self.tool == Tool::Argo && self.tracks(manifest) && !survives_argo_cascade(&manifest.value)
+        self.tool == Tool::Argo && self.tracks(manifest) && !self.spares_in_cascade(&manifest.value)
+    }
+
+    /// Returns whether an Application leaves an object when it is deleted itself.
+    fn spares_in_cascade(&self, object: &Value) -> bool {
+        let is_marked = has_argo_option(object, "Delete=false") || has_keep_policy(object);
+        is_marked && !self.may_skip_updates(object) || is_crd(object)
     }
 
     /// Returns whether it deletes one of its objects for a reason. An unknown setting is assumed to allow that.
@@ -62,14 +64,15 @@ impl Deployer {
                 let is_manual = self.object.at(&enabled) == Some(&Value::Bool(false)) && !self.is_unknown(&enabled);
                 let prunes =
                     self.may_be_set(ARGO_PRUNE) && !is_manual || self.may_be_set(&["operation", "sync", "prune"]);
-                (prunes || self.may_be_outdated()) && !has_argo_option(object, "Prune=false")
+                let is_protected = has_argo_option(object, "Prune=false") && !self.may_skip_updates(object);
+                (prunes || self.may_be_outdated()) && !is_protected
             }
             (Tool::Argo, Removal::Cascade) => {
                 let finalizers = self.object.meta_list("finalizers");
                 let cascades =
                     finalizers.iter().any(|name| name.starts_with(ARGO_FINALIZER) || may_equal(name, ARGO_FINALIZER))
                         || self.is_unknown(&["metadata", "finalizers"]);
-                (cascades || self.may_be_outdated()) && !survives_argo_cascade(object)
+                (cascades || self.may_be_outdated()) && !self.spares_in_cascade(object)
             }
             (Tool::ArgoSet, Removal::Prune) if !self.has_own_policy => true,
             (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]

@@ -89,9 +89,16 @@ impl Deployer {
         }
     }
 
-    /// Returns whether Flux may never update an object, so that the cluster may lack the annotations that it has in Git.
+    /// Returns whether it may never update an object, so that the cluster may lack the annotations that it has in Git.
     pub fn may_skip_updates(&self, object: &Value) -> bool {
-        self.tool == Tool::Flux && FLUX_SKIPS.iter().any(|(name, value)| may_have_flux_option(object, name, value))
+        match self.tool {
+            Tool::Flux => {
+                FLUX_SKIPS.iter().any(|(name, value)| may_have_flux_option(object, name, value))
+                    || self.is_set(&["spec", "suspend"]) && has_flux_option(object, "prune", "disabled")
+            }
+            Tool::Argo => self.ignores(object) || super::Retained::of(self, object).keeps_protections(),
+            Tool::User | Tool::ArgoSet | Tool::Helm => false,
+        }
     }
 
     /// Returns whether a sync leaves out the objects that have not changed.

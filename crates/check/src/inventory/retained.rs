@@ -41,6 +41,15 @@ impl Retained {
         covers("volumeName") && (covers("storageClassName") || claim.at(&["spec", "storageClassName"]).is_some())
     }
 
+    /// Returns whether an update keeps the annotations that can protect an object from deletion.
+    pub fn keeps_protections(&self) -> bool {
+        let covers = |key: &str| {
+            let field = ["metadata", "annotations", key];
+            self.paths.iter().any(|path| path.iter().zip(field).all(|(step, own)| step == own))
+        };
+        ["argocd.argoproj.io/sync-options", super::RESOURCE_POLICY].into_iter().any(covers)
+    }
+
     /// Returns whether an update keeps one value of a Secret or a ConfigMap. `stringData` overrides a retained `data`.
     pub fn keeps_value(&self, object: &Value, key: &str) -> bool {
         let section = if object.at(&["stringData", key]).is_some() { "stringData" } else { "data" };

@@ -254,7 +254,7 @@ impl<'a> Comparison<'a, '_> {
                     (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
                 }
                 Fate::Deleted(_) if deployer.may_skip_updates(&manifest.value) => {
-                    let risk = "Flux may never update it, so the cluster may lack any protection that it has in Git";
+                    let risk = "it may never be updated, so the cluster may lack any protection that it has in Git";
                     (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
                 }
                 Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),

@@ -77,3 +77,27 @@ fn a_new_root_must_not_overwrite_the_object_of_another() {
         assert_eq!(severities(&report, "both apply it") == ["warning"], is_conflict, "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_protection_that_may_never_be_applied_does_not_count() {
+    let argo = "argocd.argoproj.io/sync-options: 'Prune=false,Delete=false'";
+    let ignoring = |pointer: &str| {
+        let rule = format!("ignoreDifferences: [{{kind: PersistentVolumeClaim, jsonPointers: [{pointer}]}}]");
+        APPLICATION.replace("true}}", &format!("true}}, syncOptions: [RespectIgnoreDifferences=true]}}, {rule}"))
+    };
+    for (deployer, annotations, is_lost) in [
+        (APPLICATION, &*format!("{argo}, argocd.argoproj.io/hook: Skip"), true),
+        (&ignoring("/metadata/annotations"), argo, true),
+        (&ignoring("/metadata/annotations/other"), argo, false),
+        (
+            &FLUX.replace("prune: true", "prune: true\n  suspend: true"),
+            "kustomize.toolkit.fluxcd.io/prune: disabled",
+            true,
+        ),
+    ] {
+        let claim = CLAIM.replace("name: data", &format!("name: data, annotations: {{{annotations}}}"));
+        let report = review(&[("shop.yaml", deployer), ("apps/a.yaml", &claim)], &[("apps/a.yaml", CONFIG_MAP)]);
+        expect(&report, "may never be updated", is_lost);
+    }
+}
