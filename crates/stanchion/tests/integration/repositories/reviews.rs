@@ -216,7 +216,9 @@ fn a_deletion_follows_the_rules_of_its_deployer() {
         ]);
         repository.commit();
         repository.write("apps/kustomization.yaml", "resources: [web.yaml]");
-        repository.review("--strict --ignore-missing-schemas", i32::from(expected == deleted), &[expected]);
+        // An Application still tracks its orphans, which is a warning too.
+        let fails = expected == deleted || deployer.contains("kind: Application");
+        repository.review("--strict --ignore-missing-schemas", i32::from(fails), &[expected]);
     }
 }
 

@@ -317,7 +317,7 @@ fn argo_cd_rejects_a_link_out_of_the_repository() {
     let link = repository.root.path().join("apps/link");
     for (target, is_rejected) in [("/bin/sh", true), ("../../other", true), ("../shop.yaml", false)] {
         std::os::unix::fs::symlink(target, &link).unwrap();
-        assert_eq!(repository.reports("--base HEAD .", &[]).contains("links out of"), is_rejected, "{target}");
+        repository.reports("--base HEAD .", is_rejected.then_some("links out of the repository").as_slice());
         std::fs::remove_file(&link).unwrap();
     }
 }
