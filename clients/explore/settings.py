@@ -197,6 +197,10 @@ def reconcile(database: Json) -> None:
         subject = owner | {"namespace": "default"}
         event = {"metadata": {"name": f"{name}-{data['replicas']}"}, "involvedObject": subject, "type": "Warning", "reason": "ResizeUnsupported"}
         send("POST", "/api/v1/namespaces/default/events", event, tolerated=409)
+    for running_pod in json.load(send("GET", PODS))["items"] if "holds-pods" in BUGS else []:
+        if "finalizers" not in running_pod["metadata"]:
+            running_pod["metadata"]["finalizers"] = ["example.com/drain"]
+            send("PUT", f"{PODS}/{running_pod['metadata']['name']}", running_pod, tolerated=409)
     if "kills-pods" in BUGS and uid not in reconciled:
         send("DELETE", PODS)
         template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "db", "image": "db"}]}}

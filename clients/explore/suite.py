@@ -290,6 +290,10 @@ def test_a_restart_must_not_stop_pods(work: Path) -> None:
     expect(inject(work, 1, "kills-pods", {"type": "restart"}), "Pod default/db-* is deleted")
 
 
+def test_a_write_to_a_derived_object_is_no_result(work: Path) -> None:
+    expect(undisturbed(work, 2, "evicts holds-pods", "small.yaml").stderr, "the kind Pod that a built-in controller manages")
+
+
 def test_a_deletion_excuses_only_its_own_leftovers(work: Path) -> None:
     other = work / "other.yaml"
     other.write_text((HERE / "large.yaml").read_text().replace("name: db", "name: other"))

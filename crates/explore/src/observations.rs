@@ -1,4 +1,4 @@
-//! What any undisturbed run shows about the user's manifests and the webhooks, whatever the purpose of that run is.
+//! What any undisturbed run shows about the user's manifests, the webhooks and the derived objects, whatever the purpose of that run is.
 
 use crate::generate;
 use crate::recording::Recording;
@@ -16,6 +16,8 @@ pub(crate) struct Observations {
     pub unserved: BTreeMap<String, String>,
     /// The errors of the webhooks that have failed on a step.
     pub failures: BTreeMap<String, String>,
+    /// The kinds of the derived objects that the operator creates or changes.
+    pub uncompared: BTreeMap<String, String>,
 }
 
 impl Observations {
@@ -28,6 +30,9 @@ impl Observations {
         for (action, activity) in actions.iter().zip(run.activities.iter().skip(1)) {
             for field in &activity.lost_fields {
                 note(&mut self.lost_fields, field.clone(), action.to_string());
+            }
+            for write in activity.writes.iter().filter(|write| write.is_uncompared) {
+                note(&mut self.uncompared, write.id.kind.to_string(), action.to_string());
             }
         }
         // A run that fails has no checkpoint for its last step, and the first checkpoint is that of the start.

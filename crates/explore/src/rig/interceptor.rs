@@ -165,6 +165,7 @@ impl Interceptor {
         commit.request = Some(request);
         let writes = if is_user { &mut activity.user_writes } else { &mut activity.writes };
         writes.push(Write {
+            is_uncompared: commit.is_uncompared,
             verb,
             resource,
             id: commit.id.clone(),

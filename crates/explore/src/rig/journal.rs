@@ -58,6 +58,8 @@ pub(crate) struct Commit {
     pub effect: Effect,
     pub change: Change,
     is_derived: bool,
+    /// Whether it creates a derived object, or changes a part of one that no state shows.
+    pub is_uncompared: bool,
     /// The workload whose Pods it stops, or the Pod if that has no workload.
     pub stops: Option<Id>,
     /// The client and its request, unless a built-in controller made the change.
@@ -97,6 +99,8 @@ pub(crate) struct Write {
     pub change: Change,
     /// Whether it specifies a resourceVersion, so that it can get a conflict.
     pub is_locked: bool,
+    /// Whether no state shows it, because its object counts as derived.
+    pub is_uncompared: bool,
 }
 
 /// A get or a list of the operator.
@@ -392,6 +396,7 @@ impl Journal {
         let change = Change::of(previous.as_deref(), event.value.as_ref().map(|_| object.as_ref()));
         let stopped = previous.as_ref().filter(|old| old.stops_pods(event.value.as_ref().map(|_| object.as_ref())));
         let stops = stopped.and_then(|old| self.workload(old));
+        let is_uncompared = object.is_derived && event.value.is_some() && hides_change(previous.as_deref(), &object);
         if effect == Effect::Created && object.is_derived && object.id.builtin_kind() == "Pod" {
             self.new_pods.insert(event.key.clone(), object.clone());
         }
@@ -409,7 +414,16 @@ impl Journal {
             }
         }
         let (revision, id) = (event.revision, object.id.clone());
-        self.commits.push(Commit { revision, id, effect, change, is_derived: object.is_derived, stops, request: None });
+        self.commits.push(Commit {
+            revision,
+            id,
+            effect,
+            change,
+            is_derived: object.is_derived,
+            is_uncompared,
+            stops,
+            request: None,
+        });
     }
 
     fn note_version(&mut self, object: &Arc<Object>, exists: bool) {
@@ -450,6 +464,13 @@ impl Journal {
             }
         }
     }
+}
+
+/// Returns whether a new version of a derived object does more than to delete it, or to change its status or a Pod's labels.
+fn hides_change(old: Option<&Object>, new: &Object) -> bool {
+    let is_pod = new.id.builtin_kind() == "Pod";
+    let is_shown = |path: &str| is_within(path, ".status") || is_pod && is_within(path, ".metadata.labels");
+    !new.is_terminating() && old.is_none_or(|old| differing(&old.fields, &new.fields).any(|(path, ..)| !is_shown(path)))
 }
 
 /// Returns the custom resource of a stored Event and its text without numbers, if that is a warning about a volume.

@@ -235,7 +235,7 @@ impl Search<'_> {
         self.note_losses(&reference::periods(run, actions), baseline, &circumstance);
     }
 
-    /// Records the webhooks that were not served, and the fields that do not read back. A conversion and the operator
+    /// Records the webhooks that were not served, the writes that no state shows, and the fields that do not read back. A conversion and the operator
     /// must keep what the user declares, whereas it is the purpose of a mutating webhook to change some fields.
     pub(super) fn note_observations(&self) {
         let (observations, rules) = (self.runner.observations.lock(), &self.runner.rules);
@@ -246,6 +246,13 @@ impl Search<'_> {
         for (error, steps) in observations.failures.iter().filter(|_| rules.strictness == Strictness::Strict) {
             let message = format!("a webhook fails on `{steps}`: {error}; support that step, or reject it on purpose");
             self.doubt(Some(Limit::Rejected), message);
+        }
+        for (kind, step) in observations.uncompared.iter().filter(|_| rules.strictness == Strictness::Strict) {
+            let message = format!(
+                "after `{step}`, the operator writes objects of the kind {kind} that a built-in controller manages, \
+                and those are not compared; check them with a run: step"
+            );
+            self.doubt(Some(Limit::Unverified), message);
         }
         for (field, step) in &observations.lost_fields {
             let remedy = match field.loser {

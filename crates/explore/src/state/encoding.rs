@@ -105,7 +105,10 @@ impl Decoder {
     fn with_decoded_words<'a>(&mut self, text: &'a str, layers: usize) -> Cow<'a, str> {
         let text = self.unwrapped(text);
         let replacement = |word: &Captures<'_>| {
-            let decoded = from_base64(word[0].trim_end_matches('=').as_bytes()).and_then(|it| self.text(it, layers));
+            // A random hexadecimal ID is valid base64 too, and a short one sometimes decodes to a text.
+            let encoded =
+                Some(word[0].trim_end_matches('=').as_bytes()).filter(|it| !it.iter().all(u8::is_ascii_hexdigit));
+            let decoded = encoded.and_then(from_base64).and_then(|it| self.text(it, layers));
             // A PEM block is one generated part in either form.
             decoded.filter(|text| !text.starts_with("-----BEGIN ")).unwrap_or_else(|| word[0].to_owned())
         };
@@ -174,6 +177,7 @@ mod tests {
         for text in [
             format!("{login}.signature"),
             STANDARD.encode("short"),
+            "e31b".repeat(4),
             STANDARD.encode([0xff; 18]),
             STANDARD.encode("-----BEGIN CERTIFICATE-----"),
         ] {
