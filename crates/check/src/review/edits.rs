@@ -7,7 +7,7 @@ use crate::inventory::pairing::{Pairing, Revision, SECRET_TYPE};
 use crate::inventory::{Deployer, Entry, FileState, Site, Snapshot, Tool};
 use crate::references::{self, Name};
 use crate::repository::fields::{nodes, spec_of, text};
-use crate::repository::{deploying_tool, may_be_equal, without_control_flow};
+use crate::repository::{data, deploying_tool, may_be_equal, without_control_flow};
 use object::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -25,6 +25,8 @@ pub(crate) struct Edits<'a> {
     pub files: Vec<(&'a Path, Vec<&'a FileState>)>,
     /// The objects by the kind under which others refer to them.
     objects: HashMap<&'a str, Vec<Edit<'a>>>,
+    /// The sites with an edited ConfigMap or Secret that looks like Helm values, but that no known deployer reads.
+    unused_values: Vec<&'a Site>,
     /// The fields with an unknown variable whose definition is edited, by the index of their object and the site.
     pub redefined: HashMap<(usize, &'a Site), Vec<String>>,
 }
@@ -77,7 +79,30 @@ impl<'a> Edits<'a> {
             pending.extend(type_of(object).0.starts_with("source.").then_some((entry, None)));
         }
         edits.propagate(pending, derivation::find(old, new, pairing));
+        edits.unused_values = edits.find_unused_values([old, new]);
         edits
+    }
+
+    fn find_unused_values(&self, revisions: [Revision<'a>; 2]) -> Vec<&'a Site> {
+        let is_values = |edit: &&Edit| {
+            let mut names = data(&edit.entry.manifest.value).map(|(key, _)| key).chain([edit.name[2]]);
+            names.any(|name| name.contains("values")) && edit.fields.iter().any(|it| !it.starts_with("metadata."))
+        };
+        let edited = ["ConfigMap", "Secret"].iter().flat_map(|kind| self.objects.get(kind)).flatten();
+        let mut unused = Vec::from_iter(edited.filter(is_values));
+        for deployer in revisions.iter().flat_map(|revision| revision.deployers) {
+            if unused.is_empty() {
+                break;
+            }
+            let used = self.used_by(&deployer.object, deployer.home());
+            unused.retain(|edit| used.iter().all(|other| other.name != edit.name));
+        }
+        unused.into_iter().map(|edit| edit.site).collect()
+    }
+
+    /// Returns whether the change edits values in the cluster of a site that only an unknown release can read.
+    pub(super) fn has_unused_values(&self, site: &Site) -> bool {
+        self.unused_values.iter().any(|own| shares_objects(site, own))
     }
 
     /// Returns the edits of unknown values.

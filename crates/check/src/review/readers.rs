@@ -9,7 +9,7 @@ use super::uncompared::{Reason, Uncompared, affecting, is_among, is_documentatio
 use super::{Review, overridden, values};
 use crate::finding::{Finding, Severity};
 use crate::input::files;
-use crate::inventory::{Entry, Extent, FileState, Scope, Site, Snapshot, Tool};
+use crate::inventory::{Entry, FileState, Scope, Site, Snapshot, Tool};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -123,8 +123,7 @@ fn unknown_readers<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<
         site,
         inputs: &deployer.inputs,
         scope: deployer.scope,
-        // The objects of a failed build can be deployers that prune.
-        may_delete: successors.may_delete(&deployer.name) || deployer.extent == Extent::Failed,
+        may_delete: successors.may_delete(&deployer.name) || deployer.may_hide_deployers(),
         is_incomplete: deployer.opaque.iter().any(|kind| !kind.follows_rendering()),
     });
     let current = review.new.entries.iter().map(|entry| (entry, &entry.deployer.site));

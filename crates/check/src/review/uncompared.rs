@@ -156,9 +156,7 @@ fn of_previous<'a>(
         return Some((Severity::Warning, reason.to_owned()));
     }
     if successors.is_affected(old) {
-        // Even without pruning, the update of an unknown object can delete data, as that of an ApplicationSet does.
-        let may_delete = may_delete || old.extent == Extent::Failed;
-        return Some(affecting(old.opaque.first()?.description(), may_delete));
+        return Some(affecting(old.opaque.first()?.description(), may_delete || old.may_hide_deployers()));
     }
     let [before, after] = [old, new].map(|set| list(&set.object, &["spec", "generators"]));
     if old.opaque.contains(&Opaque::Clusters) && !before.iter().all(|generator| after.contains(generator)) {
@@ -241,6 +239,9 @@ fn applied(revision: Revision<'_>) -> impl Iterator<Item = (&Deployer, &Value)> 
 /// Returns why the objects of a current deployer are not all listed.
 fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer) -> Option<Reason> {
     let has_predecessor = successors.has_predecessor(new);
+    if has_predecessor && new.may_hide_deployers() && new.tool != Tool::Helm && edits.has_unused_values(&new.site) {
+        return Some(affecting("values that no known release reads, but that one of its unknown objects may", true));
+    }
     if !successors.is_affected(new) {
         // A release is rendered with placeholders for unknown values and for those of Secrets.
         let used = if new.tool == Tool::Helm { edits.used_by(&new.object, new.home()) } else { Vec::new() };

@@ -236,3 +236,28 @@ fn a_build_error_needs_every_parent_of_its_deployer() {
         assert_eq!(severities(&report, "has no spec.decryption"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_remote_base_may_have_a_release() {
+    const LIST: &str = "apps/kustomization.yaml";
+    let list = "resources: [a.yaml, 'https://git.example/platform//db']";
+    let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: db, namespace: shop}, data: {values.yaml: 'a: 1'}}";
+    let (config, other) = (FLUX.replace("apps", "config"), map.replace("values.yaml", "other").replace("db", "web"));
+    let flux = format!("{}\n---\n{config}", FLUX.replace("prune: true", "prune: false"));
+    let files = [
+        ("flux.yaml", &*flux),
+        ("apps/a.yaml", CONFIG_MAP),
+        (LIST, list),
+        ("config/a.yaml", map),
+        ("config/b.yaml", &other),
+    ];
+    for (edit, is_unknown) in [
+        ((LIST, &*format!("{list}\nnamePrefix: a")), true),
+        (("config/a.yaml", &map.replace("a: 1", "a: 2")), true),
+        (("config/b.yaml", &other.replace("a: 1", "a: 2")), false),
+    ] {
+        let report = review(&files, &[edit]);
+        assert_eq!(severities(&report, "not compared: Kustomization") == ["warning"], is_unknown, "{edit:?}: {report}");
+    }
+}
