@@ -39,6 +39,9 @@ impl Tool {
     }
 }
 
+/// The annotation with the sync options of an object.
+pub(super) const SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+
 /// How many of a deployer's objects are known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Extent {
@@ -134,10 +137,15 @@ pub(crate) fn has_argo_option(object: &Value, option: &str) -> bool {
 }
 
 fn argo_options(object: &Value) -> impl Iterator<Item = &str> {
-    object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default().split(',').map(str::trim)
+    object.annotation(SYNC_OPTIONS).unwrap_or_default().split(',').map(str::trim)
 }
 
 impl Deployer {
+    /// Returns whether it has objects that were not built.
+    pub fn is_incomplete(&self) -> bool {
+        self.extent != Extent::Whole
+    }
+
     /// Returns the deployer of a root that belongs to no cluster.
     pub fn root(name: &str) -> Self {
         Deployer { name: name.to_owned(), site: Site::of_root(name), ..Deployer::default() }
@@ -272,7 +280,7 @@ impl Deployer {
             },
             force: request.update == Update::Force,
             prune: self.tool != Tool::User && self.prunes(),
-            is_incomplete: self.extent != Extent::Whole,
+            is_incomplete: self.is_incomplete(),
             doubt: self.doubt.map(Doubt::reason),
             objects: Vec::new(),
         }

@@ -117,7 +117,8 @@ impl<'a> Pairing<'a> {
         for ((entry, candidates), previous) in new.entries.iter().zip(&namesakes).zip(&mut pairing.previous) {
             let may_have_moved = |position: &&usize| {
                 let Entry { manifest, deployer, .. } = old.entries[**position];
-                // A kustomization or a chart that still exists prunes the object, wherever its file is now.
+                // A kustomization or a chart that still exists prunes the object, wherever its file is now, unless the
+                // same root still deploys it.
                 let is_pruned = !matches!(manifest.origin, Origin::File)
                     && !deployer.is_unreached()
                     && deployer.top().root_file.as_ref().is_some_and(|file| roots.contains(file))

@@ -2,9 +2,7 @@
 
 use super::hook::is_helm_hook;
 use super::request::is_updated_in_place;
-use super::{
-    Deployer, Entry, Extent, Method, Opaque, Operation, Request, Tool, Update, has_argo_option, has_flux_option,
-};
+use super::{Deployer, Entry, Method, Opaque, Operation, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
 use crate::repository::fields::text;
 use crate::unknown::may_equal;
@@ -111,11 +109,6 @@ impl Deployer {
         self.prunes()
             || self.request_for(&Value::Null).update == Update::Force
             || may_end && self.deletes(&Value::Null, Removal::Cascade)
-    }
-
-    /// Returns whether it has objects that were not built. Even if it does not prune, those can be deployers that do.
-    pub fn may_hide_deployers(&self) -> bool {
-        self.extent != Extent::Whole
     }
 
     /// Returns whether it records one of its objects, so that it can prune it. Helm does not record the files in `crds`.

@@ -1,6 +1,7 @@
 //! The fields whose live values Argo CD retains in an update, by `ignoreDifferences` and `RespectIgnoreDifferences=true`.
 
-use super::Deployer;
+use super::deployer::SYNC_OPTIONS;
+use super::{Deployer, RESOURCE_POLICY};
 use crate::input::type_of;
 use crate::repository::fields::{list, text};
 use crate::repository::wildcard::matches_with_braces;
@@ -47,7 +48,7 @@ impl Retained {
             let field = ["metadata", "annotations", key];
             self.paths.iter().any(|path| path.iter().zip(field).all(|(step, own)| step == own))
         };
-        ["argocd.argoproj.io/sync-options", super::RESOURCE_POLICY].into_iter().any(covers)
+        [SYNC_OPTIONS, RESOURCE_POLICY].into_iter().any(covers)
     }
 
     /// Returns whether an update keeps one value of a Secret or a ConfigMap. `stringData` overrides a retained `data`.

@@ -4,7 +4,7 @@ use super::fields::{Reference, names_of_binding, references};
 use super::{Name, Objects, Resolution, container_ports, may_create_in, name};
 use crate::input::{Manifest, pod_spec_path};
 use crate::inventory::pairing::{Pairing, Revision};
-use crate::inventory::{Deployer, Entry, Extent, Site, Tool};
+use crate::inventory::{Deployer, Entry, Site, Tool};
 use crate::repository::deploying_tool;
 use crate::repository::fields::{entries, list, nodes, scalar, text};
 use crate::review::is_accepted;
@@ -160,11 +160,8 @@ impl<'a> History<'a> {
     /// Returns whether an object may be among those that could not be built. Helm starts their names with the release's.
     fn may_be_unknown(&self, [_, namespace, name]: Name, site: &Site) -> bool {
         let may_create = |deployer: &Deployer| {
-            let is_in_scope = if namespace.is_empty() {
-                deployer.extent != Extent::Whole
-            } else {
-                may_create_in(deployer, namespace)
-            };
+            let is_in_scope =
+                if namespace.is_empty() { deployer.is_incomplete() } else { may_create_in(deployer, namespace) };
             deployer.tool != Tool::User && is_in_scope && name.starts_with(deployer.object.name())
         };
         self.new.deployers.iter().any(|deployer| deployer.site == *site && may_create(deployer))

@@ -104,7 +104,7 @@ pub(crate) fn target_namespace(deployer: &Deployer) -> Option<&str> {
 /// Returns whether a deployer with unknown objects may create some in a namespace.
 fn may_create_in(deployer: &Deployer, namespace: &str) -> bool {
     let target = target_namespace(deployer);
-    deployer.extent != Extent::Whole && target.map_or(deployer.extent == Extent::Failed, |target| target == namespace)
+    deployer.is_incomplete() && target.map_or(deployer.extent == Extent::Failed, |target| target == namespace)
 }
 
 /// Returns whether an object may be among the unknown ones of another deployer of the cluster. Helm starts the names of

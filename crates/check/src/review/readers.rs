@@ -123,7 +123,8 @@ fn unknown_readers<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<
         site,
         inputs: &deployer.inputs,
         scope: deployer.scope,
-        may_delete: successors.may_delete(&deployer.name) || deployer.may_hide_deployers(),
+        // The objects that were not built can be deployers that prune.
+        may_delete: successors.may_delete(&deployer.name) || deployer.is_incomplete(),
         is_incomplete: deployer.opaque.iter().any(|kind| !kind.follows_rendering()),
     });
     let current = review.new.entries.iter().map(|entry| (entry, &entry.deployer.site));

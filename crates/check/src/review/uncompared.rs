@@ -156,7 +156,8 @@ fn of_previous<'a>(
         return Some((Severity::Warning, reason.to_owned()));
     }
     if successors.is_affected(old) {
-        return Some(affecting(old.opaque.first()?.description(), may_delete || old.may_hide_deployers()));
+        // Even without pruning, the update of an unknown object can delete data, as that of an ApplicationSet does.
+        return Some(affecting(old.opaque.first()?.description(), may_delete || old.is_incomplete()));
     }
     let [before, after] = [old, new].map(|set| list(&set.object, &["spec", "generators"]));
     if old.opaque.contains(&Opaque::Clusters) && !before.iter().all(|generator| after.contains(generator)) {
@@ -239,7 +240,7 @@ fn applied(revision: Revision<'_>) -> impl Iterator<Item = (&Deployer, &Value)> 
 /// Returns why the objects of a current deployer are not all listed.
 fn of_current<'a>(successors: &Successors<'a>, edits: &Edits, new: &'a Deployer) -> Option<Reason> {
     let has_predecessor = successors.has_predecessor(new);
-    if has_predecessor && new.may_hide_deployers() && new.tool != Tool::Helm && edits.has_unused_values(&new.site) {
+    if has_predecessor && new.is_incomplete() && new.tool != Tool::Helm && edits.has_unused_values(&new.site) {
         return Some(affecting("values that no known release reads, but that one of its unknown objects may", true));
     }
     if !successors.is_affected(new) {

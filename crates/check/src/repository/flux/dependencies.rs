@@ -3,7 +3,7 @@
 use super::{Installation, OWN_SOURCE, SOURCES, is_flux};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
-use crate::inventory::{Deployer, Extent, Tool};
+use crate::inventory::{Deployer, Tool};
 use crate::proof::Judgement;
 use crate::repository::fields::{is_true, list};
 use crate::repository::references::{Reference, reference};
@@ -31,7 +31,7 @@ pub(in crate::repository) fn check_references(
         known.entry([manifest.kind(), manifest.name()]).or_default().push(manifest);
     }
     // Another repository or a generator can define further objects.
-    let is_open = |deployer: &&Arc<Deployer>| deployer.tool != Tool::Helm && deployer.extent != Extent::Whole;
+    let is_open = |deployer: &&Arc<Deployer>| deployer.tool != Tool::Helm && deployer.is_incomplete();
     let open: HashSet<_> = deployers.iter().filter(is_open).map(|deployer| &deployer.site).collect();
     let is_whole = installation.is_whole() && !written.iter().any(|manifest| manifest.kind() == "ResourceSet");
 

@@ -8,6 +8,8 @@ use object::{Value, yaml};
 
 /// Returns the first document of a text, if a later one has content.
 pub(super) fn first_of_several(text: &[u8]) -> Option<Value> {
+    // Every rendering asks for each source, and few have a marker that can end a document.
+    yaml::decode(text).ok().filter(|text| text.contains("---") || text.contains("..."))?;
     let (first, all) = yaml::parse(text).ok().zip(yaml::parse_all(text).ok())?;
     let count = all.iter().filter(|(document, _)| !document.is_null()).count();
     (count > usize::from(!first.is_null())).then_some(first)
