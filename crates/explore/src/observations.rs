@@ -1,4 +1,5 @@
-//! What any undisturbed run shows about the user's manifests, the webhooks and the derived objects, whatever the purpose of that run is.
+//! What any undisturbed run shows about the user's manifests, the webhooks and the derived objects, whatever the
+//! purpose of that run is.
 
 use crate::generate;
 use crate::recording::Recording;

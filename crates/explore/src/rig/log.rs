@@ -14,9 +14,8 @@ pub(crate) struct LogWatch {
     pub has_panicked: bool,
     /// The failed reconciliations, by the name of their resource.
     failures: BTreeMap<String, Streak>,
-    /// The handlers of kopf that have failed in this step, each after the name of its resource, and whether that is final.
-    /// kopf retries the others only after a minute.
-    handlers: BTreeMap<(String, String), bool>,
+    /// The last outcome of each handler of kopf in this step, by the names of its resource and of itself.
+    handlers: BTreeMap<(String, String), Outcome>,
     /// The operator's idle time since the last change.
     quiet: Duration,
 }
@@ -31,8 +30,8 @@ pub(crate) struct ReconcilerError<'a> {
 
 impl<'a> ReconcilerError<'a> {
     pub fn parse(line: &'a str) -> Option<Self> {
-        if let Some(HandlerResult { name, outcome, .. }) = HandlerResult::parse(line) {
-            return outcome.starts_with("failed").then_some(ReconcilerError { name, message: Some(outcome) });
+        if let Some(HandlerResult { name, outcome, message, .. }) = HandlerResult::parse(line) {
+            return (outcome != Outcome::Done).then_some(ReconcilerError { name, message: Some(message) });
         }
         // JSON and zap's console format have the first key, and klog has the second.
         let field = |keys: [&str; 2]| keys.iter().find_map(|key| quoted_after(line, key));
@@ -47,18 +46,43 @@ impl<'a> ReconcilerError<'a> {
 struct HandlerResult<'a> {
     name: &'a str,
     handler: &'a str,
-    outcome: &'a str,
+    outcome: Outcome,
+    /// The text after the name of the handler.
+    message: &'a str,
+}
+
+/// How a call of a handler has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    /// It has succeeded, or its errors are ignored.
+    Done,
+    /// It has asked to be called again.
+    Postponed,
+    /// kopf retries it, but only after a minute.
+    Failed,
+    Abandoned,
+}
+
+impl Outcome {
+    fn of(message: &str) -> Option<Outcome> {
+        let starts = |start: &str| message.starts_with(start);
+        match () {
+            () if starts("succeeded") || starts("failed with an exception and will ignore") => Some(Outcome::Done),
+            () if !starts("failed") => None,
+            () if starts("failed temporarily") => Some(Outcome::Postponed),
+            () if starts("failed permanently") || message.contains("will stop") => Some(Outcome::Abandoned),
+            () => Some(Outcome::Failed),
+        }
+    }
 }
 
 impl<'a> HandlerResult<'a> {
     fn parse(line: &'a str) -> Option<Self> {
         let (start, rest) = line.split_once("Handler '")?;
-        let (handler, outcome) = rest.split_once("' ")?;
+        let (handler, message) = rest.split_once("' ")?;
         let prefixed = start.strip_suffix("] ").and_then(|start| start.rsplit(['[', '/']).next());
-        let outcome =
-            if outcome.starts_with("failed with an exception and will ignore") { "succeeded" } else { outcome };
         let name = prefixed.or_else(|| quoted_after(line.split_once("\"object\":")?.1, "\"name\":"))?;
-        Some(HandlerResult { name, handler, outcome })
+        Some(HandlerResult { name, handler, outcome: Outcome::of(message)?, message })
     }
 }
 
@@ -83,13 +107,8 @@ impl LogWatch {
 
     fn read(&mut self, line: &str) {
         self.has_panicked |= line.contains("Observed a panic");
-        if let Some(HandlerResult { name, handler, outcome }) = HandlerResult::parse(line) {
-            let key = (name.to_owned(), handler.to_owned());
-            if outcome.starts_with("succeeded") {
-                self.handlers.remove(&key);
-            } else if outcome.starts_with("failed") && !outcome.starts_with("failed temporarily") {
-                self.handlers.insert(key, outcome.starts_with("failed permanently") || outcome.contains("will stop"));
-            }
+        if let Some(result) = HandlerResult::parse(line).filter(|result| result.outcome != Outcome::Postponed) {
+            self.handlers.insert((result.name.to_owned(), result.handler.to_owned()), result.outcome);
         }
         if let Some(ReconcilerError { name, .. }) = ReconcilerError::parse(line) {
             let streak = Streak::extend(self.failures.get(name).copied(), self.quiet);
@@ -113,7 +132,8 @@ impl LogWatch {
     /// Returns the names of the resources whose reconciliation keeps failing at the end of a step. A fault excuses a
     /// handler that kopf will retry.
     pub fn end_step(&mut self, has_fault: bool) -> BTreeSet<String> {
-        let handlers = std::mem::take(&mut self.handlers).into_iter().filter(|(_, is_final)| *is_final || !has_fault);
+        let counts = |outcome| outcome == Outcome::Abandoned || outcome == Outcome::Failed && !has_fault;
+        let handlers = std::mem::take(&mut self.handlers).into_iter().filter(|(_, outcome)| counts(*outcome));
         let recurring = self.failures.iter().filter(|(_, streak)| streak.recurs(self.quiet));
         recurring.map(|(name, _)| name.clone()).chain(handlers.map(|((name, _), _)| name)).collect()
     }

@@ -235,8 +235,9 @@ impl Search<'_> {
         self.note_losses(&reference::periods(run, actions), baseline, &circumstance);
     }
 
-    /// Records the webhooks that were not served, the writes that no state shows, and the fields that do not read back. A conversion and the operator
-    /// must keep what the user declares, whereas it is the purpose of a mutating webhook to change some fields.
+    /// Records the webhooks that were not served, the writes that no state shows, and the fields that do not read back.
+    /// A conversion and the operator must keep what the user declares, whereas it is the purpose of a mutating webhook
+    /// to change some fields.
     pub(super) fn note_observations(&self) {
         let (observations, rules) = (self.runner.observations.lock(), &self.runner.rules);
         for (cause, steps) in &observations.unserved {
