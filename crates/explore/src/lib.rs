@@ -5,13 +5,14 @@
 //!
 //! Each module imports only those after it: `search`, `project`, `checks`, `verdict`, `report`, `replay`, `reference`,
 //! `probe`, `shortcoming`, `evidence`, `priority`, `plan`, `run`, `recording`, `pool`, `judgement`, `custody`, `rig`,
-//! `invariant`, `inputs`, `workloads`, `generate`, `perturbation`, `scenario`, `tool`, `deadline`, `edit`, [`traces`]
-//! and [`state`]; any of them may read the settings in `checks`.
+//! `invariant`, `differences`, `leaks`, `inputs`, `workloads`, `generate`, `perturbation`, `scenario`, `tool`,
+//! `deadline`, `edit`, [`traces`] and [`state`]; any of them may read the settings in `checks`.
 //! This crate is internal.
 
 mod checks;
 mod custody;
 mod deadline;
+mod differences;
 mod edit;
 mod error;
 mod evidence;
@@ -19,6 +20,7 @@ mod generate;
 mod inputs;
 mod invariant;
 mod judgement;
+mod leaks;
 mod observations;
 mod perturbation;
 mod plan;

@@ -2,8 +2,8 @@
 
 use super::{Transition, Weight};
 use crate::custody::{self, Intent, Loss, Period};
+use crate::differences;
 use crate::evidence::is_setback;
-use crate::inputs;
 use crate::perturbation::Fault;
 use crate::state::{Id, Losses, Symptom, is_within};
 use regex::Regex;
@@ -76,7 +76,7 @@ impl<'a> Repair<'a> {
         match difference {
             _ if is_setback(difference, Some(state)) => Weight::Harm,
             _ if self.lacks_traces => Weight::Hint,
-            _ if !inputs::may_be_intended(difference, state, false, false) => Weight::Harm,
+            _ if !differences::may_be_intended(difference, state, false, false) => Weight::Harm,
             // The cluster counts the Pods of a new workload by other revisions.
             _ if object.is_workload() && self.fault.deletes(object) => Weight::Hint,
             Symptom::Field { expected: None, .. } => Weight::Hint,
@@ -107,8 +107,8 @@ fn lacks_trace(transition: &Transition<'_>, difference: &Symptom) -> bool {
     let Symptom::Field { object, field, actual, expected } = difference else { return false };
     let has_history = |child: &Id| transition.before.created.iter().all(|new| new.id != *child);
     transition.deleted_child.is_some_and(|child| object.stands_for(child) && has_history(child))
-        && (inputs::is_trace(field, expected.as_deref(), actual.as_deref())
-            || inputs::is_autoscaled(difference, transition.after))
+        && (differences::is_trace(field, expected.as_deref(), actual.as_deref())
+            || differences::is_autoscaled(difference, transition.after))
 }
 
 /// Returns whether two values differ only in the nodes that they refer to.

@@ -1,9 +1,9 @@
 //! Checks that the same manifests lead to the same state, and shrinks the steps of a finding.
 
 use super::{ATTEMPTS, REFERENCES, Search};
+use crate::differences::{self, Differences};
 use crate::edit::Edit;
 use crate::evidence::{declining, halted, obstacles, problems};
-use crate::inputs::{self, Differences};
 use crate::recording::{Course, Recording};
 use crate::reference::{self, Reference};
 use crate::rig::{Line, Rejection, Topic, Write};
@@ -11,7 +11,7 @@ use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
 use crate::state::{Baseline, Checkpoint, Id, Object, Symptom};
 use crate::workloads::has_unready_pods;
-use crate::{Error, Finding, Limit, Oracle, Scope};
+use crate::{Error, Finding, Limit, Oracle, Scope, inputs, leaks};
 use confidential::Redactor;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -285,7 +285,7 @@ impl<'a> History<'a> {
             |loss: &Symptom| losses.as_ref().zip(loss.object()).is_some_and(|(it, id)| it.may_be_leftover(id));
         let (leftovers, lost): (Vec<_>, Vec<_>) = lost.into_iter().partition(is_leftover);
         let state = &run.checkpoints[actions.len()];
-        let lost = inputs::classify(actions, state, &run.written(), lost);
+        let lost = differences::classify(actions, state, &run.written(), lost);
         if !lost.wrong.is_empty() {
             return Ok(Comparison::Compared { wrong: lost.wrong, tolerated: lost.tolerated });
         }
@@ -313,12 +313,12 @@ impl<'a> History<'a> {
         let awaits_pods = fresh.states.iter().all(has_unready_pods) && !earlier.last().is_some_and(has_unready_pods);
         let (kept, differences): (Vec<_>, Vec<_>) = differences.into_iter().partition(|difference| {
             let is_halted = fresh.states.iter().all(|state| is_kept_by_halted_owner(difference, earlier, state));
-            let is_retained = removals.iter().any(|left| inputs::outlives_removal(difference, left))
-                && !difference.object().is_some_and(|object| inputs::is_leaked(object, actions, &run.checkpoints));
+            let is_retained = removals.iter().any(|left| leaks::outlives_removal(difference, left))
+                && !difference.object().is_some_and(|object| leaks::is_leaked(object, actions, &run.checkpoints));
             (is_halted && !has_new_problem) || is_retained || (awaits_pods && difference.surplus().is_some())
         });
         let written = &run.written() | &fresh.written;
-        let Differences { wrong, mut tolerated } = inputs::classify(actions, state, &written, differences);
+        let Differences { wrong, mut tolerated } = differences::classify(actions, state, &written, differences);
         tolerated.splice(..0, [leftovers, lost.tolerated, kept].concat());
         // A correct rollout stops at the first Pod of manifests whose Pods do not start in a new cluster either.
         let is_stalled = awaits_pods && has_unready_pods(state);
@@ -488,7 +488,7 @@ fn is_declined(difference: &Symptom, actions: &[Action], run: &Recording) -> boo
     let Some(object) = difference.object().filter(|_| !difference.is_grave()) else { return false };
     actions.iter().any(|action| !action.edits.is_empty())
         && activity.unresolved.is_empty()
-        && declining(before, after).into_iter().any(|resource| inputs::may_concern(after, object, resource))
+        && declining(before, after).into_iter().any(|resource| differences::may_concern(after, object, resource))
 }
 
 /// Returns whether extra objects date from an earlier state in which their owner did not have the problem that it has

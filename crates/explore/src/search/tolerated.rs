@@ -5,7 +5,7 @@ use crate::recording::Recording;
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Checkpoint, Id, Object, Symptom, is_within};
 use crate::workloads::kept_templates;
-use crate::{Limit, Oracle, inputs, reference};
+use crate::{Limit, Oracle, differences, inputs, leaks, reference};
 use std::collections::BTreeSet;
 
 impl History<'_> {
@@ -58,9 +58,9 @@ impl History<'_> {
         }
         let (states, written) = (&run.checkpoints[..=actions.len()], run.written());
         let may_be_omitted = |difference: &Symptom| {
-            inputs::may_be_omitted(difference, tolerated, states)
-                || inputs::is_in_shared_spec(difference, actions, &written)
-                || difference.surplus().is_some_and(|(object, _)| inputs::may_be_leaked(object, actions, states))
+            differences::may_be_omitted(difference, tolerated, states)
+                || differences::is_in_shared_spec(difference, actions, &written)
+                || difference.surplus().is_some_and(|(object, _)| leaks::may_be_leaked(object, actions, states))
         };
         let steps = Sequence::describe(actions);
         for symptom in tolerated.iter().filter(|it| may_be_omitted(it) && self.is_new(it)) {
