@@ -72,6 +72,8 @@ def main() -> bool:
     capacity = scheduler.Capacity(job_limit())
     # More threads than cores, because the tests often wait.
     os.environ.setdefault("RUST_TEST_THREADS", str(2 * capacity.cores))
+    # By default, kubectl and Helm spend over a third of a short run on collecting a small heap.
+    os.environ.setdefault("GOGC", "400")
 
     def finished(job: Job, result: Result) -> bool:
         report.finished(job, result)

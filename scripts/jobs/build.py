@@ -1,6 +1,7 @@
 """Builds the executables that some jobs run, with the profile of a plain `cargo test`."""
 
 import json
+import os
 import subprocess
 import time
 from collections import defaultdict
@@ -13,6 +14,7 @@ from .report import SILENCE_SECONDS
 from .workspace import Crate
 
 UNIT_TESTS = "unit"
+WRAPPER = Path(__file__).resolve().parents[1] / "lib/rustc"
 
 
 def build(jobs: Sequence[Job], crates: Mapping[str, Crate], index: Path) -> None:
@@ -33,7 +35,8 @@ def cargo(arguments: list[str], packages: set[str]) -> bytes:
         return b""
     command = ["cargo", *arguments, "--locked", "--message-format=json-render-diagnostics", *(f"--package={name}" for name in sorted(packages))]
     started = time.monotonic()
-    with TemporaryFile() as messages, subprocess.Popen(command, stdout=messages) as process:
+    environment = {"RUSTC_WRAPPER": str(WRAPPER), **os.environ}
+    with TemporaryFile() as messages, subprocess.Popen(command, stdout=messages, env=environment) as process:
         try:
             while process.returncode is None:
                 try:
