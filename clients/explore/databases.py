@@ -34,9 +34,9 @@ last_exchanges: dict[int, tuple[http.client.HTTPSConnection, http.client.HTTPRes
 
 
 def connect() -> http.client.HTTPSConnection:
-    """Reuses the thread's connection if its last response was read, because a handshake for each poll is expensive."""
-    last = last_exchanges.pop(threading.get_ident(), None)
-    if last and last[1].isclosed():
+    """Reuses the thread's connection, because a handshake for each poll is expensive."""
+    if last := last_exchanges.pop(threading.get_ident(), None):
+        last[1].read()
         return last[0]
     return http.client.HTTPSConnection(CLUSTER["server"].removeprefix("https://"), context=TLS)
 
@@ -46,7 +46,8 @@ def send(method: str, path: str, body: Json | None = None, tolerated: int = 0) -
     headers = {"Authorization": f"Bearer {CONFIG['users'][0]['user']['token']}", "Content-Type": "application/json"}
     connection.request(method, path, json.dumps(body) if body else None, headers)
     response = connection.getresponse()
-    last_exchanges[threading.get_ident()] = (connection, response)
+    if "watch=true" not in path:
+        last_exchanges[threading.get_ident()] = (connection, response)
     if response.status >= 300 and response.status != tolerated:
         raise OSError(f"{method} {path}: {response.status}")
     return response

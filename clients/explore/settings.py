@@ -6,14 +6,14 @@ It is correct unless its arguments name some of the planted bugs. `awaits-depend
 """
 
 import base64
-import http.server
 import json
 import os
-import ssl
 import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
 
+import webhooks  # type: ignore[import-not-found]
 from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  # type: ignore[import-not-found]
 
 CLUSTER_ROLES = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
@@ -398,32 +398,13 @@ def sweep() -> None:
         threading.Timer(1.5, send, ["DELETE", f"{CONFIG_MAPS}/db"]).start()
 
 
-class Webhook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self) -> None:
-        review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        if "drops-updates" in BUGS and review["request"]["operation"] == "UPDATE":
-            self.send_error(500)
-            return
-        if "DENIAL_CODE" in os.environ:
-            response: Json = {"allowed": False, "status": {"code": int(os.environ["DENIAL_CODE"]), "message": "no"}}
-        else:
-            patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": Path(os.environ["LABEL_FILE"]).read_text()}}])
-            response = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
-        body = json.dumps(review | {"response": response | {"uid": review["request"]["uid"]}}).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-
-def serve_webhook(handler: type[http.server.BaseHTTPRequestHandler]) -> None:
-    directory = os.environ["STANCHION_WEBHOOK_CERT_DIR"]
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(f"{directory}/tls.crt", f"{directory}/tls.key")
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["STANCHION_WEBHOOK_PORT"])), handler)
-    server.socket = tls.wrap_socket(server.socket, server_side=True)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+def admit(request: Json) -> Json | None:
+    if "drops-updates" in BUGS and request["operation"] == "UPDATE":
+        return None
+    if "DENIAL_CODE" in os.environ:
+        return {"allowed": False, "status": {"code": int(os.environ["DENIAL_CODE"]), "message": "no"}}
+    patch = json.dumps([{"op": "add", "path": "/metadata/labels", "value": {"by": Path(os.environ["LABEL_FILE"]).read_text()}}])
+    return {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(patch.encode()).decode()}
 
 
 def inject_ca() -> None:
@@ -435,11 +416,11 @@ def inject_ca() -> None:
     send("PUT", path, configuration)
 
 
-def main(webhook: type[http.server.BaseHTTPRequestHandler] = Webhook) -> None:
+def main(webhook: Callable[[Json], Json | None] = admit) -> None:
     if "injects-ca" in BUGS:
         inject_ca()
     if "STANCHION_WEBHOOK_PORT" in os.environ:
-        serve_webhook(webhook)
+        webhooks.serve(webhook)
     if "token" in BUGS:
         token = {"metadata": {"name": "token"}, "stringData": {"token": PROCESS_ID, "fixed": FIXED_TOKEN, "password": PLAIN_PASSWORD}}
         send("POST", SECRETS, token, tolerated=409)

@@ -1349,6 +1349,8 @@ if __name__ == "__main__":
     parser.add_argument("--part", nargs=2, type=int, default=[1, 1], metavar=("NUMBER", "COUNT"), help="run one of COUNT parts of those tests")
     options = parser.parse_args()
     number, count = options.part
+    # The tests start thousands of operators, whose imports would otherwise take a fifth of the time.
+    os.environ["PYTHON_LAZY_IMPORTS"] = "all"
     tests = [test for name, test in list(globals().items()) if name.startswith("test_") and any(word in name for word in options.words)]
     results = list(ThreadPoolExecutor(2).map(passes, tests[number - 1 :: count]))
     print(f"# {sum(results)} passed, {results.count(False)} failed")
