@@ -4,7 +4,7 @@ use super::process::{self, RunError};
 use crate::input::files;
 use crate::inventory::Outputs;
 use ring::digest::{Context, SHA256};
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
@@ -22,6 +22,9 @@ const BLOCK: u64 = 4096;
 const NEEDS_NETWORK: &[u8] = b"\0";
 const DIGEST_LENGTH: usize = 64;
 
+/// The version output of each program. Asking for it takes about as long as a small build.
+static VERSIONS: Mutex<BTreeMap<OsString, Option<Vec<u8>>>> = Mutex::new(BTreeMap::new());
+
 /// The cached outputs.
 pub(super) struct Cache {
     directory: Option<PathBuf>,
@@ -29,8 +32,6 @@ pub(super) struct Cache {
     /// unchanged chart would differ.
     memory: Option<Outputs>,
     timeout: Duration,
-    /// The version output of each program.
-    versions: Mutex<HashMap<OsString, Option<Vec<u8>>>>,
     eviction: Once,
     /// The first failure to store an output.
     pub failure: OnceLock<io::Error>,
@@ -39,8 +40,7 @@ pub(super) struct Cache {
 impl Cache {
     /// Without a directory or a memory, every command runs.
     pub fn new(directory: Option<PathBuf>, memory: Option<Outputs>, timeout: Duration) -> Self {
-        let (versions, failure) = Default::default();
-        Cache { directory, memory, timeout, versions, eviction: Once::new(), failure }
+        Cache { directory, memory, timeout, eviction: Once::new(), failure: OnceLock::new() }
     }
 
     /// Runs a command without network access, unless its output is known. It must read only the files below `inputs`.
@@ -97,7 +97,7 @@ impl Cache {
     fn version(&self, program: &OsStr) -> Option<Vec<u8>> {
         let flag = (files::name(Path::new(program)) == "kubectl").then_some("--client");
         let query = || process::run(Command::new(program).arg("version").args(flag), self.timeout).ok();
-        self.versions.lock().ok()?.entry(program.to_owned()).or_insert_with(query).clone()
+        VERSIONS.lock().ok()?.entry(program.to_owned()).or_insert_with(query).clone()
     }
 
     fn evict(&self) {
