@@ -1,6 +1,6 @@
 //! Pairs the entries of two revisions of a repository.
 
-use super::{Deployer, Entry, Site, Tool, has_usual_argo_namespace, identity};
+use super::{Deployer, Entry, Extent, Site, Tool, has_usual_argo_namespace, identity};
 use crate::input::files::KUSTOMIZATIONS;
 use crate::input::is_namespaced;
 use crate::input::origin::Origin;
@@ -333,8 +333,9 @@ fn renamed_sites<'a>(
     let fixed: HashSet<&Site> =
         old.deployers.iter().chain(new.deployers).filter(|it| is_remote(it)).map(|it| &it.site).collect();
     // The cluster of a root does not become that of a kubeconfig.
+    let failed = new.deployers.iter().filter(|it| it.tool == Tool::User && it.extent == Extent::Failed);
     let roots = old.entries.iter().chain(new.entries).map(|entry| entry.deployer.top());
-    let rooted: HashSet<&Site> = roots.map(|root| &root.site).collect();
+    let rooted: HashSet<&Site> = roots.chain(failed.clone().map(Arc::as_ref)).map(|root| &root.site).collect();
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();
     // The likeness of their most similar roots. Only a review knows the file of a root.
     let mut likeness: HashMap<(&Site, &Site), usize> = HashMap::new();
@@ -342,22 +343,26 @@ fn renamed_sites<'a>(
         overlaps.insert(pair, 0);
         likeness.insert(pair, usize::MAX);
     }
-    for (entry, candidates) in new.entries.iter().zip(namesakes) {
-        let after = &entry.deployer.site;
-        for deployer in candidates.iter().map(|position| old.entries[*position].deployer) {
-            let before = &deployer.site;
-            let may_be_renamed =
-                before.is_cluster == after.is_cluster && !fixed.contains(before) && !fixed.contains(after);
-            if may_be_renamed
-                && rooted.contains(before) == rooted.contains(after)
-                && !new_sites.contains(before)
-                && !old_sites.contains(after)
-            {
-                *overlaps.entry((before, after)).or_default() += 1;
-                if before.is_cluster {
-                    let best = likeness.entry((before, after)).or_default();
-                    *best = shared_suffix(&deployer.top().name, &entry.deployer.top().name).max(*best);
-                }
+    // A root that fails to build has no objects to show its predecessor, so only its name can.
+    let by_name = failed.flat_map(|after| {
+        let is_namesake = |it: &&Arc<Deployer>| it.tool == Tool::User && shared_suffix(&it.name, &after.name) > 0;
+        old.deployers.iter().filter(is_namesake).map(|before| (&**before, &**after))
+    });
+    let by_object = new.entries.iter().zip(namesakes).flat_map(|(entry, candidates)| {
+        candidates.iter().map(|position| (old.entries[*position].deployer, entry.deployer))
+    });
+    for (previous, current) in by_object.chain(by_name) {
+        let (before, after) = (&previous.site, &current.site);
+        let may_be_renamed = before.is_cluster == after.is_cluster && !fixed.contains(before) && !fixed.contains(after);
+        if may_be_renamed
+            && rooted.contains(before) == rooted.contains(after)
+            && !new_sites.contains(before)
+            && !old_sites.contains(after)
+        {
+            *overlaps.entry((before, after)).or_default() += 1;
+            if before.is_cluster {
+                let best = likeness.entry((before, after)).or_default();
+                *best = shared_suffix(&previous.top().name, &current.top().name).max(*best);
             }
         }
     }

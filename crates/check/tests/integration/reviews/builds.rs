@@ -360,3 +360,16 @@ fn the_first_build_that_leaves_its_directory_is_a_warning() {
         assert_eq!(severities(&report, "LoadRestrictionsNone"), [expected], "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_root_that_fails_to_build_in_another_copy_deletes_nothing() {
+    let files = [("db/kustomization.yaml", "resources: [a.yaml]"), ("db/a.yaml", CLAIM)];
+    let broken = ("db/kustomization.yaml", "resources: [a.yaml, absent.yaml]");
+    let report = review(&files, &[broken]);
+    expect(&report, "not compared", true);
+    expect(&report, "data loss", false);
+
+    let other = [("web/kustomization.yaml", "resources: [absent.yaml]")];
+    expect(&compare(repository(&files).path(), repository(&other).path()), "data loss", true);
+}
