@@ -110,10 +110,11 @@ impl<'a> History<'a> {
             || !self.kinds.contains(kind)
             || now.may_share(target, self.new)
             || now.in_namespace(target[1]).any(|other| may_create(&other.value, name));
-        if is_provided || reference.is_setting && !is_input {
+        let similar = now.similar(target);
+        if is_provided || reference.is_setting && !is_input && similar.is_none() {
             return None;
         }
-        let hint = now.similar(target).map(|similar| format!("; did you mean {similar}?")).unwrap_or_default();
+        let hint = similar.map(|similar| format!("; did you mean {similar}?")).unwrap_or_default();
         let is_elsewhere = !["", user.manifest.value.namespace()].contains(&target[1]);
         let place = if is_elsewhere { format!(" in the namespace {}", target[1]) } else { String::new() };
         Some(format!("nothing is known to create {kind} {name}{place}{hint}"))

@@ -383,3 +383,19 @@ fn two_services_of_a_cluster_cannot_have_one_address() {
         assert_eq!(severities(&report, "is already allocated"), expected, "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_new_health_check_must_not_misspell_its_target() {
+    let checking = |name: &str| {
+        let check = format!("{{apiVersion: apps/v1, kind: Deployment, name: {name}, namespace: shop}}");
+        format!("{}  healthChecks: [{check}]\n", FLUX.split("  postBuild").next().unwrap())
+    };
+    let deployment = web("", "").replace("name: web", "name: storefront");
+    let files = [("flux.yaml", &*checking("storefront")), ("apps/a.yaml", &deployment)];
+    for (name, is_reported) in [("storefrnot", true), ("of-an-operator", false)] {
+        let report = review(&files, &[("flux.yaml", &checking(name))]);
+        expect(&report, "nothing is known to create Deployment", is_reported);
+        expect(&report, "did you mean storefront?", is_reported);
+    }
+}
