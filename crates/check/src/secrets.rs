@@ -78,13 +78,14 @@ impl Secrets {
                 keys.extend((!is_valid_key(key) || is_generated && is_blank).then(|| key.to_owned()));
             }
             // A wrong indentation moves the keys of an embedded file to the top, where no misspelt field has a digit.
+            // A comma in a flow mapping turns the rest of a value into a key without a value.
+            let written = || entries(secret, &["data"]).chain(entries(secret, &["stringData"]));
             let spilled =
-                entries(secret, &[]).map(|(key, _)| key).filter(|key| key.contains(|c: char| c.is_ascii_digit()));
-            keys.extend(spilled.map(str::to_owned));
+                entries(secret, &[]).chain(written().filter(|(_, value)| value.is_null())).map(|(key, _)| key);
+            keys.extend(spilled.filter(|key| key.contains(|c: char| c.is_ascii_digit())).map(str::to_owned));
             // A value of the wrong type or encoding is secret too.
-            let written = entries(secret, &["data"]).chain(entries(secret, &["stringData"]));
             own.extend(
-                written.flat_map(|(_, value)| field::leaves("", value)).filter_map(|(_, leaf)| scalar_text(leaf)),
+                written().flat_map(|(_, value)| field::leaves("", value)).filter_map(|(_, leaf)| scalar_text(leaf)),
             );
             for text in data(secret).filter_map(|(_, text)| text) {
                 let nested = yaml::parse(text.as_bytes()).unwrap_or_default();
@@ -589,6 +590,15 @@ mod tests {
             ("pw: s3cr3t", &STANDARD.encode("abc:s3cr3t@db"), true),
         ] {
             assert_eq!(secrets(data).are_revealed_by(text), expected, "{data} {text}");
+        }
+    }
+
+    #[test]
+    fn the_rest_of_a_value_after_a_comma_is_masked_as_a_key() {
+        let secrets = secrets("password: ab,Kx9mQw2, tls2: x, empty: null");
+        assert_eq!(secrets.mask_keys("stringData.Kx9mQw2"), format!("stringData.{MASK}"));
+        for path in ["stringData.tls2", "stringData.empty"] {
+            assert_eq!(secrets.mask_keys(path), path);
         }
     }
 
