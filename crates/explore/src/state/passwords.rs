@@ -32,6 +32,8 @@ pub(crate) const CREDENTIAL_KEYS: [&str; 16] = [
 static DIGEST: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r#"(?i)(?:checksum|digest|hash|sha256)(?:["']?[ \t]*[:=][ \t]*["']?[\w+/=-]+|$)"#).ok()
 });
+/// Matches a line break, which a string literal may have escaped, with the indentation that follows it.
+static FOLD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"(?:\r?\n|(?:\\+r)?\\+n)[ \t]+").ok());
 /// Matches a word within a name.
 static SYLLABLES: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new("[A-Z]?[a-z]{3,}|[A-Z]{4,}").ok());
 /// The punctuation that generated passwords have, and that names, paths and addresses lack.
@@ -166,11 +168,12 @@ pub(crate) fn redact(secrets: &Redactor, message: &str) -> String {
     secrets.without_fragments(&secrets.redact(&mask_encoded(secrets, message)))
 }
 
-/// Masks the base64 in which a line break or a further encoding hides a value of a Secret from the redactor.
+/// Masks the values of Secrets that a line break or a further encoding in base64 hides from the redactor.
 pub(crate) fn mask_encoded(secrets: &Redactor, text: &str) -> String {
     let is_nested = |word: &str, decoded: &str| secrets.redact(word) == word && secrets.redact(decoded) != decoded;
     let masked = |part: &str, hides_value: bool| if hides_value { "***" } else { part }.to_owned();
-    let text = replace_blocks(text, |block| {
+    let text = mask_folded(secrets, text);
+    let text = replace_blocks(&text, |block| {
         let word = joined(block);
         let is_split = secrets.redact(&word) != joined(&secrets.redact(block));
         masked(block, is_split || is_nested(&word, &printable(word.as_bytes())))
@@ -178,10 +181,33 @@ pub(crate) fn mask_encoded(secrets: &Redactor, text: &str) -> String {
     replace_words(&text, |word, decoded| masked(word, is_nested(word, decoded))).into_owned()
 }
 
+/// Masks the values of several words that YAML has folded over lines.
+fn mask_folded(secrets: &Redactor, text: &str) -> String {
+    let Some(fold) = FOLD.as_ref().filter(|fold| fold.is_match(text)) else { return text.to_owned() };
+    let phrases = secrets.found_in(&fold.replace_all(text, " ").as_ref().into());
+    let mut phrases = Vec::from_iter(phrases.iter().filter(|phrase| phrase.contains(' ')));
+    phrases.sort_by_key(|phrase| Reverse(phrase.len()));
+    let patterns = phrases.into_iter().flat_map(|phrase| {
+        Regex::new(&Vec::from_iter(phrase.split(' ').map(regex::escape)).join(&format!("(?: |{fold})")))
+    });
+    patterns.fold(text.to_owned(), |text, pattern| pattern.replace_all(&text, "***").into_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use base64::prelude::{BASE64_STANDARD, Engine};
+
+    #[test]
+    fn a_line_break_between_words_does_not_hide_a_value() {
+        let mut secrets = Redactor::default();
+        secrets.note_values(&"my old red hat".into());
+        for line_break in ["\n  ", "\r\n\t", r"\n    ", r"\\r\\n  "] {
+            assert_eq!(redact(&secrets, &format!("a: my old{line_break}red hat\nb: c")), "a: ***\nb: c");
+            let other = format!("a: my old{line_break}red car");
+            assert_eq!(redact(&secrets, &other), other);
+        }
+    }
 
     #[test]
     fn a_line_break_in_base64_does_not_hide_a_value() {
