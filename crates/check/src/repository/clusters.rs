@@ -4,6 +4,7 @@ use super::deployments::{Deployments, Hidden, Node};
 use super::plan::kustomization_file;
 use super::roots::Root;
 use super::sources::Written;
+use super::supply::Holdings;
 use super::{Build, Built, Context, argo, flux, helm, interim, marks, snapshot, source_paths};
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, pod_spec_path};
@@ -108,6 +109,7 @@ pub(super) fn assemble(
     let mut read = HashSet::new();
     let mut findings: Vec<(Finding, Option<Doubt>)> = Vec::new();
     let mut missing_sources = HashSet::new();
+    let mut holdings = Holdings::default();
     for (position, mut node) in nodes.into_iter().enumerate().filter(|(_, node)| is_live(node)) {
         let mut deployer = Deployer {
             extent: node.build.extent(parents.contains(&position)),
@@ -152,6 +154,7 @@ pub(super) fn assemble(
             }
         }
         node.build.unevaluated.clear();
+        holdings.add(&node.deployer.site, &deployer, &node.build, files);
         let deployer = Arc::new(deployer);
 
         if context.sources.reviews && deployer.tool == Tool::Argo {
@@ -212,7 +215,7 @@ pub(super) fn assemble(
         &installation,
         context.sources.reviews,
     ));
-    Built { build: all, deployers: listed, failures, read }
+    Built { build: all, deployers: listed, failures, read, holdings }
 }
 
 /// Returns the site and the doubt of each root, by its node. Those in an unused path count as named.

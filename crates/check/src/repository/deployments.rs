@@ -72,9 +72,9 @@ impl<'a> Deployments<'a> {
         let whole = files.iter().filter(|file| !file.file.is_fragment);
         let written: Vec<&Manifest> = whole.flat_map(Written::manifests).collect();
         let installation = Installation::new(context, &written);
-        let mut declared = References::default();
+        let mut declared = References::within(&context.supply);
         declared.add(written.iter().copied().chain(&installation.outside));
-        let mut applied = References::default();
+        let mut applied = References::within(&context.supply);
         applied.add(&installation.outside);
         Deployments {
             context,

@@ -35,6 +35,7 @@ mod snapshot;
 mod source_paths;
 mod sources;
 mod standalone;
+mod supply;
 mod targets;
 pub(crate) mod understood;
 mod unknown_values;
@@ -162,6 +163,7 @@ struct Context<'a> {
     tracks_digests: bool,
     /// The previous revision decides these for both, because an object must have one identity.
     cluster_kinds: ClusterKinds,
+    supply: Arc<supply::Supply>,
 }
 
 /// The result of all builds.
@@ -172,6 +174,7 @@ struct Built {
     failures: Vec<Failure>,
     /// The files and the charts that the deployed builds have read. They are recorded only for a review.
     read: HashSet<PathBuf>,
+    holdings: supply::Holdings,
 }
 
 impl Context<'_> {
@@ -263,10 +266,18 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         own_url: None,
         tracks_digests: false,
         cluster_kinds: previous.map(|previous| previous.cluster_kinds.clone()).unwrap_or_default(),
+        supply: Arc::default(),
     };
     let (selection, schemas) = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
-    let Built { mut build, mut deployers, failures, mut read } = build(&mut context, &selection, &parsed);
+    let mut built = build(&mut context, &selection, &parsed);
+    if context.follows_all()
+        && let Some(supply) = context.supply.corrected(&built.holdings, context.previous)
+    {
+        context.supply = Arc::new(supply);
+        built = build(&mut context, &selection, &parsed);
+    }
+    let Built { mut build, mut deployers, failures, mut read, .. } = built;
     let mut removed = Vec::new();
     if sources.reviews && !context.previous.is_empty() {
         let files = selection.files.iter().zip(&parsed).map(|(file, content)| Written::new(file, content));

@@ -3,6 +3,7 @@
 use super::fields::{entries, text};
 use super::flux::Artifact;
 use super::helm::{Release, Values};
+use super::supply::Supply;
 use super::{Build, paths};
 use crate::coverage::Gap;
 use crate::finding::Severity;
@@ -15,10 +16,14 @@ use object::Value;
 use object::internal::spelling::distance;
 use std::collections::HashMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// The objects by kind and name, with their canonical files. Several clusters can each have their own.
 #[derive(Default)]
-pub(super) struct References(HashMap<(String, String), Vec<(Manifest, PathBuf)>>);
+pub(super) struct References {
+    copies: HashMap<(String, String), Vec<(Manifest, PathBuf)>>,
+    supply: Arc<Supply>,
+}
 
 /// The kind, the namespace and the name of an object. An empty namespace matches any.
 pub(super) type Reference<'a> = [&'a str; 3];
@@ -38,6 +43,11 @@ pub(super) fn reference<'a>(fields: &'a Value, default_namespace: &'a str) -> Re
 }
 
 impl References {
+    /// Returns an empty index whose ConfigMaps and Secrets are limited to a supply.
+    pub fn within(supply: &Arc<Supply>) -> Self {
+        References { copies: HashMap::new(), supply: supply.clone() }
+    }
+
     pub fn add<'a>(&mut self, manifests: impl IntoIterator<Item = &'a Manifest>) {
         for manifest in manifests {
             let names = match type_of(&manifest.value) {
@@ -46,7 +56,7 @@ impl References {
                 _ => continue,
             };
             for name in names {
-                let copies = self.0.entry((manifest.kind().to_owned(), name.to_owned())).or_default();
+                let copies = self.copies.entry((manifest.kind().to_owned(), name.to_owned())).or_default();
                 copies.push((manifest.clone(), paths::canonical(manifest.file())));
             }
         }
@@ -54,11 +64,11 @@ impl References {
 
     /// Returns all objects of a kind.
     pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &Manifest> {
-        self.0.values().flatten().map(|(copy, _)| copy).filter(move |copy| copy.kind() == kind)
+        self.copies.values().flatten().map(|(copy, _)| copy).filter(move |copy| copy.kind() == kind)
     }
 
     fn get(&self, kind: &str, name: &str) -> impl Iterator<Item = &(Manifest, PathBuf)> {
-        self.0.get(&(kind.to_owned(), name.to_owned())).into_iter().flatten()
+        self.copies.get(&(kind.to_owned(), name.to_owned())).into_iter().flatten()
     }
 
     /// Returns the copies of an object that are closest to its user: those that the same cluster applies, and then
@@ -69,18 +79,23 @@ impl References {
             |copy: &Manifest| namespace.is_empty() || [namespace, ""].contains(&copy.value.namespace());
         let ranked = self
             .get(kind, name)
-            .filter(|(copy, _)| is_in_namespace(copy))
-            .map(|(copy, path)| (copy, (copy.site() == cluster, paths::shared_depth(path, &file))));
-        let ranked: Vec<_> = ranked.collect();
-        let best = ranked.iter().map(|(_, rank)| *rank).max();
-        ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
+            .filter(|(copy, path)| is_in_namespace(copy) && self.supply.admits(user, copy, path))
+            .map(|(copy, path)| (copy, path, (copy.site() == cluster, paths::shared_depth(path, &file))));
+        let mut ranked: Vec<_> = ranked.collect();
+        let best = ranked.iter().map(|(.., rank)| *rank).max();
+        ranked.retain(|(.., rank)| Some(*rank) == best);
+        ranked.iter().for_each(|(copy, path, _)| self.supply.note_use(user, copy, path));
+        ranked.into_iter().map(|(copy, ..)| copy).collect()
     }
 
     /// Returns the severity and a hint for a required object that is not among the files. A near miss is a warning.
-    pub fn suggest(&self, [kind, _, name]: Reference<'_>) -> (Severity, String) {
+    pub fn suggest(&self, [kind, _, name]: Reference<'_>, user: &Manifest) -> (Severity, String) {
+        if self.get(kind, name).any(|(copy, path)| !self.supply.admits(user, copy, path)) {
+            return (Severity::Note, " that its cluster gets".to_owned());
+        }
         let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
         let is_similar = |other: &str| distance(&letters(other), &letters(name)) == 1 || is_generated_from(other, name);
-        let others = self.0.keys().filter(|(other, _)| other == kind && self.get(kind, name).next().is_none());
+        let others = self.copies.keys().filter(|(other, _)| other == kind && self.get(kind, name).next().is_none());
         match others.map(|(_, other)| other).filter(|other| is_similar(other)).min() {
             Some(similar) => (Severity::Warning, format!("; did you mean {similar}?")),
             None => (Severity::Note, String::new()),
@@ -119,7 +134,7 @@ impl References {
             _ => {
                 let message =
                     format!("not checked: the key {key} of {kind} {name} is encrypted or not among the files");
-                let (severity, hint) = self.suggest(source.object);
+                let (severity, hint) = self.suggest(source.object, &owner.manifest);
                 let severity = if source.is_optional { Severity::Note } else { severity };
                 build.gap(Gap::PartialValues, owner.finding(severity, &source.field, message + &hint));
             }

@@ -123,7 +123,7 @@ pub(in crate::repository) fn report_variables(
     let manifest = &flux.manifest;
     for wanted @ [kind, _, name] in missing_sources(flux, references) {
         if reported.insert([kind, name].map(str::to_owned)) {
-            let (severity, hint) = references.suggest(wanted);
+            let (severity, hint) = references.suggest(wanted, manifest);
             let message = format!("not checked: the variables of {kind} {name}, which is not among the files{hint}");
             build.gap(
                 Gap::PartialValues,

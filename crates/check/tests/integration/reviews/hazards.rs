@@ -151,7 +151,6 @@ fn any_sync_of_argo_cd_replaces_a_generated_value() {
     let protected = retaining("jsonPointers: [/data]");
     let exposed = protected.replace("RespectIgnoreDifferences", "CreateNamespace");
     let edited = format!("{CONFIG_MAP}data: {{a: b}}");
-    let cache = tempfile::tempdir().unwrap();
     for (application, edit, is_lost) in [
         (&protected, ("shop.yaml", &exposed), true),
         (&protected, ("apps/own.yaml", &edited), false),
@@ -166,8 +165,7 @@ fn any_sync_of_argo_cd_replaces_a_generated_value() {
             ("apps/charts/shop/templates/a.yaml", PASSWORDS),
         ];
         let roots = [repository(&files), repository(&[&files[..], &[(edit.0, edit.1)]].concat())];
-        let cached =
-            |root: &TempDir| Sources { cache: Some(cache.path().into()), caches_builds: true, ..sources(root.path()) };
-        expect(&compare_sources(roots.each_ref().map(cached)), "data loss", is_lost);
+        let in_memory = |root: &TempDir| Sources { caches_builds: false, ..sources(root.path()) };
+        expect(&compare_sources(roots.each_ref().map(in_memory)), "data loss", is_lost);
     }
 }

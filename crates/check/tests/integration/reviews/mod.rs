@@ -35,6 +35,7 @@ mod releases;
 mod renames;
 mod sets;
 mod stand_ins;
+mod supplies;
 mod tenants;
 mod uncompared;
 mod updates;
@@ -47,6 +48,11 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 type Files<'a> = [(&'a str, &'a str)];
+
+thread_local! {
+    /// The cases of one test often build the same files, and starting kubectl or Helm takes most of their time.
+    static CACHE: TempDir = tempfile::tempdir().unwrap();
+}
 
 const CLAIM: &str = "apiVersion: v1
 kind: PersistentVolumeClaim
@@ -135,8 +141,8 @@ fn sources(root: &Path) -> Sources {
         build: true,
         remote_bases: false,
         timeout: Duration::from_secs(600),
-        cache: None,
-        caches_builds: false,
+        cache: Some(CACHE.with(|cache| cache.path().to_owned())),
+        caches_builds: true,
         require_coverage: false,
         reviews: true,
         semantics: Default::default(),

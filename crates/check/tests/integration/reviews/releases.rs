@@ -311,7 +311,6 @@ fn removing_a_second_copy_of_a_claim_deletes_nothing() {
 #[test]
 #[ignore = "needs helm"]
 fn each_input_of_a_release_causes_an_upgrade_although_the_rendering_is_cached() {
-    let cache = tempfile::tempdir().unwrap();
     let with = |setting: &str| format!("{RELEASE}  {setting}");
     let files = [CHART, ("release.yaml", RELEASE), (TEMPLATE, PASSWORD), ("chart/files/a.conf", "a")];
     for (edit, is_upgraded) in [
@@ -321,9 +320,8 @@ fn each_input_of_a_release_causes_an_upgrade_although_the_rendering_is_cached() 
         (("release.yaml", &with("timeout: 1h")), false),
     ] {
         let roots = [repository(&files), repository(&[&files[..], &[edit]].concat())];
-        let cached =
-            |root: &TempDir| Sources { cache: Some(cache.path().into()), caches_builds: true, ..sources(root.path()) };
-        expect(&compare_sources(roots.each_ref().map(cached)), "generates new values", is_upgraded);
+        let in_memory = |root: &TempDir| Sources { caches_builds: false, ..sources(root.path()) };
+        expect(&compare_sources(roots.each_ref().map(in_memory)), "generates new values", is_upgraded);
     }
 }
 
