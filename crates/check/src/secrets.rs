@@ -90,6 +90,7 @@ impl Secrets {
             for text in data(secret).filter_map(|(_, text)| text) {
                 let nested = yaml::parse(text.as_bytes()).unwrap_or_default();
                 own.extend(field::leaves("", &nested).into_iter().filter_map(|(_, leaf)| scalar_text(leaf)));
+                own.extend(keys_like_values(&nested));
                 own.push(text.lines().map(str::trim).collect());
                 // In an embedded file, such a line is a key. A message has the same text after the path of a field.
                 let lines = text.lines().map(str::trim).filter(|line| *line != text.trim());
@@ -97,6 +98,9 @@ impl Secrets {
                 // A parser quotes the value `*name` as an unknown anchor.
                 own.extend(text.lines().map(|line| line.trim().trim_start_matches('*').to_owned()));
             }
+            // Without quotation marks, a build reads a value in braces as a mapping.
+            let mappings = own.iter().filter(|value| value.starts_with('{')).flat_map(|it| yaml::parse(it.as_bytes()));
+            own.extend(Vec::from_iter(mappings.flat_map(|mapping| keys_like_values(&mapping))));
             own.retain(|value| !is_placeholder(value) && !is_encrypted(value) && !is_variable(value));
             // A report has the text that a placeholder stands for, and an excerpt has the text before any substitution.
             values.extend(manifest.iter().flat_map(|it| own.iter().map(|value| it.unknowns.restore(value))));
@@ -528,6 +532,14 @@ fn mask_byte_lists(error: &str) -> String {
     error.split_inclusive(']').map(mask).collect()
 }
 
+/// Returns the keys in a Secret's value that may be credentials. A build can copy them into the path of a field.
+fn keys_like_values(document: &Value) -> Vec<String> {
+    let may_be_random = |key: &str| key.len() >= MIN_TOKEN_LENGTH && key.contains(|c: char| c.is_ascii_digit());
+    let fields = nodes(document, |_, _| false).flat_map(|(_, part)| entries(part, &[]));
+    let is_lone_word = entries(document, &[]).all(|(_, value)| value.is_null());
+    fields.filter(|(key, _)| is_lone_word || may_be_random(key)).map(|(key, _)| key.to_owned()).collect()
+}
+
 fn overlaps(secret: &str, text: &str) -> bool {
     runs(text).any(|run| runs(secret).any(|other| other == run))
 }
@@ -590,6 +602,20 @@ mod tests {
             ("pw: s3cr3t", &STANDARD.encode("abc:s3cr3t@db"), true),
         ] {
             assert_eq!(secrets(data).are_revealed_by(text), expected, "{data} {text}");
+        }
+    }
+
+    #[test]
+    fn a_key_within_a_value_is_masked_in_a_path() {
+        for (data, key, is_masked) in [
+            (r#"keys: '{"sk_9f8Qz71LmP": "tenant"}'"#, "sk_9f8Qz71LmP", true),
+            (r#"values: "keys:\n  sk_9f8Qz71LmP: tenant""#, "sk_9f8Qz71LmP", true),
+            ("pw: '{swordfish}'", "swordfish", true),
+            (r#"values: "pw: '{swordfish}'""#, "swordfish", true),
+            (r#"keys: '{"upstream": "tenant"}'"#, "upstream", false),
+        ] {
+            let path = secrets(data).mask_path(&format!("spec.values.{key}"), false);
+            assert_eq!(path.contains(key), !is_masked, "{data}: {path}");
         }
     }
 
