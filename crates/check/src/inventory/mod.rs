@@ -69,6 +69,8 @@ pub struct Inventory {
     pub(crate) cluster_kinds: ClusterKinds,
     /// The builds of a review that are not on disk.
     pub(crate) outputs: Outputs,
+    /// The sources of values that were taken from outside the clusters that need them.
+    pub(crate) substitutes: Substitutes,
 }
 
 /// A proven error of a build, and a deployer that it stops.
@@ -76,6 +78,9 @@ pub(crate) type Failure = (Finding, Arc<Deployer>);
 
 /// The groups and the names of cluster-scoped kinds.
 pub(crate) type ClusterKinds = BTreeSet<(String, String)>;
+
+/// The names of some clusters, by the kind and the name of a ConfigMap or Secret.
+pub(crate) type Substitutes = HashMap<[String; 2], Vec<String>>;
 
 /// The outputs of kustomize and Helm by the digest of their inputs.
 pub(crate) type Outputs = Arc<Mutex<HashMap<String, Vec<u8>>>>;

@@ -271,13 +271,14 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
     let (selection, schemas) = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
     let mut built = build(&mut context, &selection, &parsed);
+    let former_substitutes = previous.filter(|_| sources.reviews).map(|previous| &previous.substitutes);
     if context.follows_all()
-        && let Some(supply) = context.supply.corrected(&built.holdings, context.previous)
+        && let Some(supply) = context.supply.corrected(&built.holdings, former_substitutes)
     {
         context.supply = Arc::new(supply);
         built = build(&mut context, &selection, &parsed);
     }
-    let Built { mut build, mut deployers, failures, mut read, .. } = built;
+    let Built { mut build, mut deployers, failures, mut read, holdings } = built;
     let mut removed = Vec::new();
     if sources.reviews && !context.previous.is_empty() {
         let files = selection.files.iter().zip(&parsed).map(|(file, content)| Written::new(file, content));
@@ -374,6 +375,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         work_tree: sources.work_tree.clone(),
         cluster_kinds: context.cluster_kinds,
         outputs,
+        substitutes: context.supply.substitutes(&holdings),
     }
 }
 

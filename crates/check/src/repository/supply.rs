@@ -7,53 +7,66 @@ use super::Build;
 use super::paths::canonical;
 use super::sources::Written;
 use crate::input::Manifest;
-use crate::inventory::{Deployer, Extent, Site, Tool};
+use crate::inventory::pairing::shared_suffix;
+use crate::inventory::{Deployer, Extent, Site, Substitutes, Tool};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
 /// The kind and the name of a ConfigMap or Secret, and its canonical file.
-type Provider = (String, String, PathBuf);
+type Provider = ([String; 2], PathBuf);
 
 /// The knowledge of one pass. Sites have the provisional names that they have during the builds.
-pub(super) enum Supply {
-    /// Any copy may supply a site. These are the ones that were used.
-    Assumed(Mutex<HashSet<(String, Provider)>>),
-    /// The copies that may supply each cluster. Other sites can take any.
-    Known(HashMap<String, HashSet<Provider>>),
-}
-
-impl Default for Supply {
-    fn default() -> Self {
-        Supply::Assumed(Mutex::default())
-    }
+#[derive(Default)]
+pub(super) struct Supply {
+    /// The copies that may supply each cluster. Other sites can take any, as all can in the first pass.
+    admitted: HashMap<String, HashSet<Provider>>,
+    /// The copies that each site has used.
+    used: Mutex<HashMap<String, HashSet<Provider>>>,
 }
 
 impl Supply {
     /// Returns whether a copy in a canonical file can supply `user`.
     pub fn admits(&self, user: &Manifest, copy: &Manifest, file: &Path) -> bool {
-        let Supply::Known(clusters) = self else { return true };
-        !has_values(copy) || clusters.get(user.site()).is_none_or(|admitted| admitted.contains(&provider(copy, file)))
+        !has_values(copy) || self.admitted.get(user.site()).is_none_or(|all| all.contains(&provider(copy, file)))
     }
 
     /// Records that `user` takes its values from a copy.
     pub fn note_use(&self, user: &Manifest, copy: &Manifest, file: &Path) {
-        if let Supply::Assumed(uses) = self
-            && has_values(copy)
-            && let Ok(mut uses) = uses.lock()
+        if has_values(copy)
+            && let Ok(mut used) = self.used.lock()
         {
-            uses.insert((user.site().to_owned(), provider(copy, file)));
+            used.entry(user.site().to_owned()).or_default().insert(provider(copy, file));
         }
     }
 
     /// Returns the supply for another pass, if this one has used a copy that the `holdings` of its result rule out.
-    pub fn corrected(&self, holdings: &Holdings, previous: &[Arc<Deployer>]) -> Option<Supply> {
-        let Supply::Assumed(uses) = self else { return None };
-        let uses = uses.lock().ok().filter(|uses| !uses.is_empty())?;
-        let clusters = holdings.providers(&formerly_deployed(previous));
-        let is_wrong =
-            |(site, provider): &(String, Provider)| clusters.get(site).is_some_and(|it| !it.contains(provider));
-        uses.iter().any(is_wrong).then_some(Supply::Known(clusters))
+    /// In a review, `previous` are the substitutes of the previous revision.
+    pub fn corrected(&self, holdings: &Holdings, previous: Option<&Substitutes>) -> Option<Supply> {
+        let used = self.used.lock().ok().filter(|used| !used.is_empty())?;
+        let mut admitted: HashMap<String, HashSet<Provider>> = HashMap::new();
+        for (site, holding) in holdings.clusters() {
+            let providers = holdings.providers(site, holding, previous);
+            for name in &holding.provisional_names {
+                admitted.entry(name.clone()).or_default().extend(providers.iter().copied().cloned());
+            }
+        }
+        let is_wrong = used.iter().any(|(site, used)| admitted.get(site).is_some_and(|all| !used.is_subset(all)));
+        is_wrong.then(|| Supply { admitted, used: Mutex::default() })
+    }
+
+    /// Returns the objects that this pass has used for a cluster which does not get them.
+    pub fn substitutes(&self, holdings: &Holdings) -> Substitutes {
+        let Ok(used) = self.used.lock() else { return Substitutes::new() };
+        let mut found = Substitutes::new();
+        for (site, holding) in holdings.clusters() {
+            let own: HashSet<_> = holdings.own(site).map(|(object, _)| object).collect();
+            let objects = holding.provisional_names.iter().filter_map(|name| used.get(name)).flatten();
+            for (object, _) in objects.filter(|(object, _)| !own.contains(object)) {
+                found.entry(object.clone()).or_default().push(site.name.clone());
+            }
+        }
+        found
     }
 }
 
@@ -62,7 +75,7 @@ fn has_values(copy: &Manifest) -> bool {
 }
 
 fn provider(copy: &Manifest, file: &Path) -> Provider {
-    (copy.kind().to_owned(), copy.name().to_owned(), file.to_owned())
+    ([copy.kind(), copy.name()].map(str::to_owned), file.to_owned())
 }
 
 /// The objects of each final site.
@@ -91,39 +104,28 @@ impl Holdings {
         holding.providers.extend(copies.filter(|copy| has_values(copy)).map(|it| provider(it, &canonical(it.file()))));
     }
 
-    /// Returns the copies that can supply each cluster, by its provisional names.
-    fn providers(&self, formerly_deployed: &HashSet<[&str; 2]>) -> HashMap<String, HashSet<Provider>> {
-        let mut clusters: HashMap<String, HashSet<Provider>> = HashMap::new();
-        for (site, own) in self.0.iter().filter(|(site, _)| site.is_cluster) {
-            let mut admitted = HashSet::new();
-            for (other_site, other) in &self.0 {
-                // Two roots may be parts of one cluster, unless both have a deployer of the same name.
-                if other_site.is_cluster
-                    && !site.may_overlap(other_site)
-                    && !own.deployers.is_disjoint(&other.deployers)
-                {
-                    continue;
-                }
-                // A copy that the user may apply is no substitute for an object that the change takes from a cluster.
-                let can_supply = |(kind, name, _): &&Provider| {
-                    other_site.is_cluster || !formerly_deployed.contains(&[kind.as_str(), name.as_str()])
-                };
-                admitted.extend(other.providers.iter().filter(can_supply));
-            }
-            for name in &own.provisional_names {
-                clusters.entry(name.clone()).or_default().extend(admitted.iter().copied().cloned());
-            }
-        }
-        clusters
+    fn clusters(&self) -> impl Iterator<Item = (&Site, &Holding)> {
+        self.0.iter().filter(|(site, _)| site.is_cluster)
     }
-}
 
-/// Returns the kinds and the names of the objects that the previous deployers took only from clusters.
-fn formerly_deployed(previous: &[Arc<Deployer>]) -> HashSet<[&str; 2]> {
-    let names = |is_of_cluster: bool| {
-        let settings = previous.iter().filter(|deployer| deployer.site.is_cluster).flat_map(|it| &it.settings);
-        let chosen = settings.filter(|copy| copy.deployers.iter().any(|it| it.site.is_cluster) == is_of_cluster);
-        HashSet::<_>::from_iter(chosen.map(|copy| [copy.kind(), copy.name()]))
-    };
-    &names(true) - &names(false)
+    /// Returns the copies that a cluster gets.
+    fn own(&self, site: &Site) -> impl Iterator<Item = &Provider> {
+        self.clusters().filter(move |(other, _)| other.may_overlap(site)).flat_map(|(_, holding)| &holding.providers)
+    }
+
+    /// Returns those copies, and the possible substitutes for the other objects. The user may apply a substitute, but nothing
+    /// proves that. So a change cannot begin to rely on one.
+    fn providers<'a>(&'a self, site: &'a Site, holding: &Holding, previous: Option<&Substitutes>) -> Vec<&'a Provider> {
+        let own: HashSet<_> = self.own(site).map(|(object, _)| object).collect();
+        let was_substituted = |object: &[String; 2]| {
+            // The names of a cluster in two copies of a repository start differently.
+            let is_same = |name: &String| shared_suffix(name, &site.name) > 0;
+            previous.is_none_or(|all| all.get(object).is_some_and(|clusters| clusters.iter().any(is_same)))
+        };
+        // Two roots may be parts of one cluster, unless both have a deployer of the same name.
+        let others =
+            self.0.iter().filter(|(site, it)| !site.is_cluster || it.deployers.is_disjoint(&holding.deployers));
+        let copies = others.flat_map(|(_, other)| &other.providers);
+        self.own(site).chain(copies.filter(|(object, _)| !own.contains(object) && was_substituted(object))).collect()
+    }
 }

@@ -32,14 +32,19 @@ pub(in crate::repository) fn finish(
     build: &mut Build,
 ) -> Vec<Unset> {
     let (mut post_build, mut unset) = (flux.variables(references), Vec::new());
-    if let Some(PostBuild { variables, .. }) = &mut post_build {
+    if let Some(PostBuild { variables, is_complete, .. }) = &mut post_build {
         for name in variables.keys().filter(|name| !is_variable_name(name)) {
             let message = format!("'{name}' var name is invalid, must match '^[_[:alpha:]][_[:alpha:][:digit:]]*$'");
             let field = field::child("spec.postBuild.substitute", name);
             build.findings.push(flux.manifest.finding(Diagnostic::new(severity, &field, message)));
         }
         // The user's values only fill the gaps, because each Kustomization has its own value for a name.
+        // A review must see that a variable has left its sources. Only a parent outside the files could still set it.
+        let is_closed = sources.reviews && *is_complete && severity == Severity::Error;
         for (name, value) in own {
+            if is_closed && !variables.contains_key(name) {
+                continue;
+            }
             let known = variables.entry(name.clone()).or_default();
             *known = known.take().or(value.clone());
         }

@@ -75,3 +75,50 @@ fn a_variable_comes_only_from_a_copy_that_its_cluster_may_get() {
         assert_eq!(findings_with_variable_in(directory, deployer), expected, "{directory} {deployer}");
     }
 }
+
+fn substituting(post_build: &str) -> String {
+    kustomization("apps", &format!("postBuild: {post_build}"))
+}
+
+fn named_claim() -> String {
+    CLAIM.replace("name: data", "name: '${NAME:=data}'")
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_change_cannot_begin_to_rely_on_a_copy_that_its_cluster_does_not_get() {
+    const PROD: &str = "clusters/prod/apps.yaml";
+    let (variables, claim) = (settings("NAME: orders"), named_claim());
+    let reading = substituting(&format!("{{substituteFrom: {OPTIONAL}}}"));
+    let inline = substituting("{substitute: {NAME: orders}}");
+    for (directory, is_lost) in [("variables", true), ("clusters/prod", false)] {
+        let edits = [(PROD, &*reading), (&format!("{directory}/settings.yaml"), &variables)];
+        expect(&review(&[(PROD, &inline), ("apps/a.yaml", &claim)], &edits), "data loss", is_lost);
+    }
+
+    let files = [
+        (PROD, &*reading),
+        ("clusters/prod/settings.yaml", &variables),
+        ("clusters/stage/apps.yaml", &reading.replace("name: apps", "name: staged-apps")),
+        ("clusters/stage/settings.yaml", &variables),
+        ("apps/a.yaml", &claim),
+    ];
+    expect(&review(&files, &[("clusters/prod/settings.yaml", "")]), "data loss", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_users_variable_does_not_replace_a_key_that_its_source_has_lost() {
+    let (deployer, claim) = (substituting(&format!("{{substituteFrom: {OPTIONAL}}}")), named_claim());
+    for (data, is_lost) in [("OTHER: a", true), ("NAME: 'ENC[AES256_GCM,data:a]'", false)] {
+        let roots = ["NAME: orders", data].map(|data| {
+            let variables = ("clusters/prod/settings.yaml", &*settings(data));
+            repository(&[("clusters/prod/apps.yaml", &deployer), ("apps/a.yaml", &claim), variables])
+        });
+        let given = |root: &TempDir| Sources {
+            variables: [("NAME".to_owned(), "orders".to_owned())].into(),
+            ..sources(root.path())
+        };
+        expect(&compare_sources(roots.each_ref().map(given)), "data loss", is_lost);
+    }
+}
