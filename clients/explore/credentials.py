@@ -11,6 +11,7 @@ import json
 import secrets
 import time
 import uuid
+from collections import Counter
 from collections.abc import Callable
 
 from databases import BUGS, CLAIM_SPEC, CLAIMS, DATABASES, SECRETS, Json, send  # type: ignore[import-not-found]
@@ -21,7 +22,7 @@ JOBS = "/apis/batch/v1/namespaces/default/jobs"
 STARTED = time.monotonic()
 PROCESS_ID = str(uuid.uuid4())
 
-first_seen: dict[str, float] = {}
+polls: Counter[str] = Counter()
 addresses: dict[str, str] = {}
 first_revisions: dict[str, str] = {}
 migrated: set[str] = set()
@@ -65,7 +66,8 @@ def render_config(old: Json, database: Json, service: Json, password: str) -> Js
     }
     if "races" in BUGS:
         data["peers"] = old.get("data", {}).get("peers") or ",".join(secrets.SystemRandom().sample([f"peer{n}" for n in range(12)], 12))
-    if "timer" in BUGS and time.monotonic() - first_seen[uid] > 7:
+    # This is seven seconds of sleep. On a starved machine, that much real time can pass before a step has settled.
+    if "timer" in BUGS and polls[uid] > 23:
         data["mode"] = "normal"
     return {"data": data}
 
@@ -80,7 +82,7 @@ def render_encoded(old: Json, replicas: int, password: str) -> Json:
 
 def reconcile(database: Json) -> None:
     name, uid, replicas = database["metadata"]["name"], database["metadata"]["uid"], database["spec"]["replicas"]
-    first_seen.setdefault(uid, time.monotonic())
+    polls[uid] += 1
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
     metadata = {"name": name, "ownerReferences": [owner]}
     is_new = not find(f"{SERVICES}/{name}")
