@@ -26,7 +26,7 @@ jobs:
     - run: git config --global --add safe.directory "$PWD"
     - run: scripts/setup system
     - run: scripts/setup lint
-    - run: scripts/test --lint
+    - run: scripts/test --lint --long
 
   linux:
     strategy:

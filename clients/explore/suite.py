@@ -23,6 +23,14 @@ FIXTURE = HERE.parents[1] / "crates/explore/fixtures/replay-1.yaml"
 SECOND_FIXTURE = FIXTURE.with_name("replay-2.yaml")
 CREATE_SECRET = {"verb": "create", "resource": "secrets", "nth": 1}
 
+long_tests: set[Callable[[Path], None]] = set()
+
+
+def long(test: Callable[[Path], None]) -> Callable[[Path], None]:
+    """Marks a test that needs more than about 13 seconds of CPU."""
+    long_tests.add(test)
+    return test
+
 
 def explore(work: Path, code: int, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
     overridden = {argument.split("=")[0] for argument in arguments}
@@ -155,6 +163,7 @@ def test_rejected_work_is_no_result_unless_it_is_accepted(work: Path) -> None:
     assert report["verdict"] == "pass" and "422" in report["warnings"][0], report
 
 
+@long
 def test_an_operator_that_talks_to_its_pods_is_explored_with_pending_ones(work: Path) -> None:
     report = json.loads(inject(work, 2, "execs", {"type": "restart"}, "-ojson"))
     expect(" ".join(doubt["message"] for doubt in report["doubts"]), "`create pods/exec`", "pass --pending-pods")
@@ -175,6 +184,7 @@ def test_pending_pods_do_not_excuse_a_failure_without_a_workload(work: Path) -> 
     expect(report["doubts"][0]["message"], "never became ready (the account is unknown)")
 
 
+@long
 def test_pending_pods_excuse_only_the_errors_that_may_wait_for_them(work: Path) -> None:
     for bugs, code, message in [
         ("always-fails", 2, '"Reconciler error" for "db" without any fault: no owner'),
@@ -189,6 +199,7 @@ def test_history_has_no_result_if_a_new_cluster_stays_unready_too(work: Path) ->
     expect(explore(work, 1, f"--replay={work}/replay", "--accept=never-ready").stdout, "db-peers is left behind")
 
 
+@long
 def test_unfinished_work_of_an_unready_resource_is_a_finding_only_on_request(work: Path) -> None:
     fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
     [doubt] = json.loads(inject(work, 2, "execs once", fault, "--pending-pods", "-ojson"))["doubts"]
@@ -306,6 +317,7 @@ def test_rejected_work_after_a_generated_edit_is_no_result(work: Path) -> None:
     assert {doubt["limit"] for doubt in report["doubts"]} == {"rejected", "incomplete"}, report
 
 
+@long
 def test_a_made_up_word_that_a_child_rejects_is_only_inconclusive(work: Path) -> None:
     for field in ["mode", "zone"]:
         crd = with_field(work, f"{field}: {{type: string}}")
@@ -368,6 +380,7 @@ def test_an_exit_after_each_edited_field_is_its_own_finding(work: Path) -> None:
     assert edits == ["spec.backup=true)", "spec.tls=true)"], findings
 
 
+@long
 def test_a_switch_that_silently_stops_the_operator_is_no_result(work: Path) -> None:
     for switch, bugs, code in [("tls", "", 2), ("enableTls", "quiet", 2), ("enableTls", "quiet terse", 2), ("tls", "complains", 0), ("unmanaged", "quiet", 0)]:
         arguments = [with_switches(work, switch), f"--operator=./settings.py fails-on-switch {bugs}", "--edits=2", "small.yaml"]
@@ -375,6 +388,7 @@ def test_a_switch_that_silently_stops_the_operator_is_no_result(work: Path) -> N
         assert (message in explore(work, code, *arguments).stderr) == (code == 2), bugs
 
 
+@long
 def test_a_switch_that_stalls_the_pods_of_a_ready_resource_is_no_result(work: Path) -> None:
     for bugs, code in [("", 2), ("complains", 0)]:
         arguments = [with_switches(work, "dedicated"), f"--operator=./settings.py stalls-on-switch {bugs}", "--edits=2", "small.yaml"]
@@ -382,6 +396,7 @@ def test_a_switch_that_stalls_the_pods_of_a_ready_resource_is_no_result(work: Pa
         assert (message in explore(work, code, *arguments).stderr) == (code == 2), bugs
 
 
+@long
 def test_an_edit_that_adds_an_object_gets_stale_restarts_although_another_comes_first(work: Path) -> None:
     # With this seed, the switch is the first effective edit.
     arguments = [with_switches(work, "debug"), "--operator=./databases.py trusts-cache", "--edits=2", "--seed=9", "small.yaml", "-ojson"]
@@ -397,6 +412,7 @@ def with_field(work: Path, field: str) -> str:
     return flag
 
 
+@long
 def test_an_object_that_an_edit_adds_is_updated_by_another(work: Path) -> None:
     crd = with_field(work, "backup: {type: object, properties: {bucket: {type: string}}}")
     report = json.loads(explore(work, 1, crd, "--operator=./settings.py creates-backup", "--edits=2", "small.yaml", "-ojson").stdout)
@@ -423,6 +439,7 @@ def edit_metrics(work: Path, code: int, bugs: str, metrics: dict[str, Any], *arg
     return report
 
 
+@long
 def test_the_objects_behind_a_switch_are_updated(work: Path) -> None:
     report = edit_metrics(work, 1, "keeps-metrics", {"enabled": False, "port": 80})
     [finding] = report["findings"]
@@ -432,6 +449,7 @@ def test_the_objects_behind_a_switch_are_updated(work: Path) -> None:
     explore(work, 0, f"--setup={work}/crd", "--replay", finding["replay"], "--operator=./settings.py ignores-spec exports")
 
 
+@long
 def test_the_objects_behind_two_switches_are_updated(work: Path) -> None:
     report = edit_metrics(work, 1, "keeps-alerts", {"enabled": False, "port": 80, "alerts": {"enabled": False, "port": 90}})
     [finding] = report["findings"]
@@ -439,6 +457,7 @@ def test_the_objects_behind_two_switches_are_updated(work: Path) -> None:
     assert report["fields"]["Database:spec.metrics.port"] == "applied", report
 
 
+@long
 def test_an_edit_that_writes_two_objects_gets_crashes_although_another_comes_first(work: Path) -> None:
     arguments = [with_field(work, "level: {type: string}"), "--operator=./settings.py copies-if-changed", "--edits=2", "small.yaml", "-ojson"]
     [finding] = json.loads(explore(work, 1, *arguments).stdout)["findings"]
@@ -492,18 +511,21 @@ def test_an_unusable_sample_is_left_out_and_prevents_a_pass(work: Path) -> None:
     assert report["planned"] > 0, report
 
 
+@long
 def test_a_later_sample_must_not_break_an_earlier_one(work: Path) -> None:
     samples = {"other.yaml": (HERE / "small.yaml").read_text().replace("name: db", "name: other")}
     arguments = [f"--operator='{HERE}/settings.py' fails-in-company", "--edits=0", "--service-account=none", "-ojson"]
     expect(explore_project(work, 2, samples, *arguments).stdout, "Database default/db is no longer ready")
 
 
+@long
 def test_a_paused_resource_keeps_its_objects_beside_another(work: Path) -> None:
     (work / "two").write_text("---\n".join((HERE / "small.yaml").read_text().replace("name: db", f"name: {name}") for name in "ab"))
     arguments = [with_field(work, "paused: {type: boolean}"), "--operator=./settings.py pauses", "--edits=6", f"{work}/two", "-ojson"]
     assert json.loads(explore(work, 0, *arguments).stdout)["fields"]["Database:spec.paused"] == "inconclusive"
 
 
+@long
 def test_each_api_version_is_edited(work: Path) -> None:
     crd = (HERE / "crd.yaml").read_text()
     later = crd[crd.index("  - name: v1") :].replace("v1", "v2").replace("{replicas:", "{level: {type: string}, replicas:")
@@ -540,6 +562,7 @@ def test_a_further_sample_replaces_a_rejected_one(work: Path) -> None:
     expect(result.stdout, "step 1: config/samples/db.yaml")
 
 
+@long
 def test_each_further_sample_of_a_kind_gets_its_own_sequence(work: Path) -> None:
     small = (HERE / "small.yaml").read_text()
     replicas = {"a": "1", "b": "1", "e": "many", "f": "2"}
@@ -747,6 +770,7 @@ def test_neither_a_deletion_nor_a_similar_name_ends_a_failure(work: Path) -> Non
     undisturbed(work, 0, "fails-alone finalizes", "small.yaml", "large.yaml")
 
 
+@long
 def test_an_edit_may_protect_its_resource_from_deletion(work: Path) -> None:
     arguments = [with_field(work, "protected: {type: boolean}"), "--operator=./settings.py finalizes", "--edits=4", "--oracle=deletion"]
     assert json.loads(explore(work, 0, *arguments, "small.yaml", "-ojson").stdout)["fields"]["Database:spec.protected"] == "applied"
@@ -760,6 +784,7 @@ def test_what_the_operator_adds_to_a_workload_of_the_user_is_no_default(work: Pa
     expect(result.stdout, "Deployment default/shop has spec.template.spec.containers.agent.args")
 
 
+@long
 def test_a_deleted_job_is_not_a_stalled_one(work: Path) -> None:
     explore(work, 0, with_field(work, "debug: {type: boolean}"), "--operator=./settings.py cleans-up-job", "--edits=2", "small.yaml")
 
@@ -808,6 +833,7 @@ def test_a_status_alone_does_not_satisfy_the_oracles(work: Path) -> None:
     expect(doubt["message"], "changed only the custom resources")
 
 
+@long
 def test_an_operator_without_children_passes_only_with_a_result(work: Path) -> None:
     restart = {"type": "restart"}
     inject(work, 0, "external", restart)
@@ -829,6 +855,7 @@ def derive(work: Path, code: int, bugs: str, fault: dict[str, Any] | None, *argu
     return result.stdout + result.stderr
 
 
+@long
 def test_the_copy_of_an_address_must_be_current(work: Path) -> None:
     deletion = {"type": "deleted-child", "group": "", "kind": "Service", "object": "default/db"}
     expect(derive(work, 1, "stale-config", deletion), "<former address of Service default/db>", "<former node port")
@@ -850,6 +877,7 @@ def test_an_edit_that_may_lose_data_is_no_result_unless_it_is_accepted(work: Pat
     derive(work, 0, "", None, steps=steps)
 
 
+@long
 def test_a_setting_that_is_encoded_with_a_password_is_compared(work: Path) -> None:
     steps = "small.yaml large.yaml"
     for key in ["auth", "config", "nested"]:
@@ -877,6 +905,7 @@ def test_an_assertion_runs_after_a_repair(work: Path) -> None:
     expect(derive(work, 1, "", deletion, steps=f"small.yaml run:{work}/is-older"), "is-older` fails")
 
 
+@long
 def test_an_object_that_an_edit_adds_must_not_outlive_its_resource(work: Path) -> None:
     arguments = ["--operator=./credentials.py backs-up", "--oracle=history,deletion", "--edits=1", "small.yaml"]
     expect(explore(work, 1, *arguments).stdout, "ConfigMap default/db-backup is left behind without any fault")
@@ -889,15 +918,18 @@ def delete_after_edit(work: Path, code: int, bugs: str, *steps: str) -> str:
     return result.stdout + result.stderr
 
 
+@long
 def test_a_deletion_after_an_edit_must_keep_the_secret_of_a_user(work: Path) -> None:
     (work / "users.yaml").write_text("{apiVersion: v1, kind: Secret, metadata: {name: users}, stringData: {a: swordfish}}")
     expect(delete_after_edit(work, 1, "adopts-secret", f"{work}/users.yaml"), "Secret default/users is missing")
 
 
+@long
 def test_a_deletion_after_an_edit_may_have_omitted_work(work: Path) -> None:
     expect(delete_after_edit(work, 2, "leaks-role"), "may have omitted work", "peers-5f3a9c1e is left behind")
 
 
+@long
 def test_a_deletion_after_an_edit_may_retain_an_earlier_object(work: Path) -> None:
     expect(delete_after_edit(work, 0, "orphans"), "unlike in a new cluster: ConfigMap default/db-kept is left behind")
 
@@ -972,6 +1004,7 @@ def test_a_webhook_that_ignores_failures_must_answer_each_operation(work: Path) 
     expect(result.stderr, "a call of the webhook a.example.com has failed")
 
 
+@long
 def test_a_webhook_that_only_derived_steps_call_must_answer(work: Path) -> None:
     rule = {"apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["databases"], "operations": ["UPDATE"]}
     result = explore(work, 2, *optional_webhook(work, rule), "--operator=./settings.py", "--edits=1", "small.yaml", LABEL_FILE=f"{work}/label")
@@ -996,6 +1029,7 @@ def test_an_operator_that_keeps_failing_after_an_upgrade_or_a_restart_is_no_resu
         expect(explore(work, 2, f"--replay={work}/replay").stderr, cause, "if the operator")
 
 
+@long
 def test_an_operator_has_to_apply_an_edit_after_each_fault(work: Path) -> None:
     crd = with_switches(work)
     report = json.loads(explore(work, 1, crd, "--operator=./settings.py hangs-after-failure", "--edits=1", "small.yaml", "-ojson").stdout)
@@ -1018,6 +1052,7 @@ def test_a_pass_needs_a_change_to_which_the_operator_reacts(work: Path) -> None:
     assert doubt["limit"] == "unverified" and "still reacts to the kind Database" in doubt["message"], doubt
 
 
+@long
 def test_a_pass_needs_a_further_reaction_to_an_updated_config_map(work: Path) -> None:
     for version in "12":
         (work / version).write_text(json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "key"}, "data": {"version": version}}))
@@ -1045,6 +1080,7 @@ def test_an_error_that_has_ended_excuses_none_after_a_fault(work: Path) -> None:
     explore(work, 0, f"--replay={work}/replay", "--operator=./settings.py awaits-key")
 
 
+@long
 def test_a_child_that_any_edit_adds_has_to_return(work: Path) -> None:
     arguments = [with_switches(work, "shared"), "--operator=./settings.py shares-once", "--edits=2", "--oracle=repair", "small.yaml"]
     expect(explore(work, 1, *arguments).stdout, "ConfigMap default/share is missing if ConfigMap default/share is deleted")
@@ -1071,11 +1107,13 @@ def test_a_restarted_operator_has_to_repair_a_child(work: Path) -> None:
     expect(output, "ConfigMap default/db is missing", "after step 1 and a restart")
 
 
+@long
 def test_a_child_is_repaired_in_its_latest_version(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py repairs-first", "--oracle=repair", "small.yaml", "large.yaml").stdout
     expect(output, 'data.replicas: "1" instead of "2" if ConfigMap default/db is deleted after step 2')
 
 
+@long
 def test_the_steps_and_the_probe_continue_after_a_repair(work: Path) -> None:
     fault = {"type": "deleted-child", "group": "", "kind": "ConfigMap", "object": "default/db"}
     scenario = {"operator": "./settings.py updates-original", "steps": ["small.yaml", "large.yaml"]}
@@ -1085,6 +1123,7 @@ def test_the_steps_and_the_probe_continue_after_a_repair(work: Path) -> None:
     explore(work, 0, f"--replay={work}/replay", "--operator=./settings.py")
 
 
+@long
 def test_a_recreated_resource_has_to_reach_the_state_of_a_new_cluster(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py remembers-name", "--oracle=history", "small.yaml", "large.yaml").stdout
     expect(output, "ConfigMap default/db is missing without any fault", "delete:")
@@ -1106,6 +1145,7 @@ def test_a_resource_that_a_step_pauses_needs_no_repair(work: Path) -> None:
     expect(explore(work, 0, *arguments).stdout, "the repair oracle skips ConfigMap default/db")
 
 
+@long
 def test_a_deletion_that_is_stuck_in_a_probe_is_a_finding(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py finalizes counts-members", "--oracle=deletion", "small.yaml", "large.yaml").stdout
     expect(output, "is stuck on example.com/db without any fault", "step 3: small.yaml")
@@ -1116,6 +1156,7 @@ def test_a_secret_without_a_random_value_has_to_return(work: Path) -> None:
     expect(output, "Secret default/db is missing if Secret default/db is deleted")
 
 
+@long
 def test_history_checks_the_previous_version_in_a_probe(work: Path) -> None:
     scenario = {"operator": "./settings.py only-grows", "steps": ["small.yaml", "large.yaml"]}
     case = {"perturbation": {"step": 2, "fault": {"type": "restart"}}, "checks": {"oracles": ["history"]}}
@@ -1134,6 +1175,7 @@ def test_an_eviction_stops_pods(work: Path) -> None:
     expect(inject(work, 1, "evicts", {"type": "restart"}), "Pod default/db-* is deleted")
 
 
+@long
 def test_an_absent_number_that_stops_every_pod_is_no_result(work: Path) -> None:
     result = explore(work, 2, "--operator=./settings.py zero-by-default", "--edits=3", "small.yaml")
     expect(result.stderr, "Deployment default/db is left without a ready Pod", "(without spec.replicas)")
@@ -1158,16 +1200,19 @@ def test_a_replay_ends_with_a_probe(work: Path) -> None:
     expect(inject(work, 1, "hangs-after-failure", fault), "ConfigMap default/db is missing", "step 3: small.yaml")
 
 
+@long
 def test_another_deletion_follows_a_fault_in_a_deletion(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py finalizes leaks-lock", "--oracle=deletion", "small.yaml").stdout
     expect(output, "is stuck on", "is lost in step 2", "step 4: delete:small.yaml")
 
 
+@long
 def test_a_probe_reaches_an_object_that_no_change_updates(work: Path) -> None:
     output = explore(work, 1, "--operator=./settings.py loses-worker", "--fault=conflict", "small.yaml", "large.yaml").stdout
     expect(output, "ConfigMap default/marker is missing", "step 3: small.yaml", "step 4: delete:large.yaml")
 
 
+@long
 def test_a_removal_that_silently_stops_the_operator_is_no_result(work: Path) -> None:
     (work / "db").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, note: a"))
     arguments = [with_field(work, "note: {type: string}"), "--operator=./settings.py needs-note", "--edits=3", f"{work}/db"]
@@ -1226,18 +1271,21 @@ def test_a_webhook_must_not_fail_on_a_derived_deletion(work: Path) -> None:
         expect(explore(work, 2, *arguments, **failure).stderr, "a webhook fails on `small.yaml delete:small.yaml`")
 
 
+@long
 def test_a_removal_must_not_stop_an_operator_without_a_log(work: Path) -> None:
     (work / "db.yaml").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, tier: gold"))
     arguments = [with_field(work, "tier: {type: string, enum: [gold]}"), "--operator=./settings.py needs-tier", "--edits=2"]
     expect(explore(work, 2, *arguments, f"{work}/db.yaml").stderr, "no longer reconciles Database default/db", "without spec.tier")
 
 
+@long
 def test_pending_pods_excuse_no_error_that_precedes_them(work: Path) -> None:
     (work / "db.yaml").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, image: db"))
     arguments = [with_field(work, "image: {type: string, enum: [db]}"), "--operator=./settings.py needs-image", "--pending-pods", "--edits=2"]
     expect(explore(work, 2, *arguments, f"{work}/db.yaml").stderr, "no longer reconciles Database default/db", "without spec.image")
 
 
+@long
 def test_a_switch_must_also_work_in_a_new_cluster(work: Path) -> None:
     arguments = [with_switches(work, "shared"), "--operator=./settings.py shares-once reads-too-early", "--edits=2", "small.yaml"]
     expect(explore(work, 2, *arguments).stderr, "spec.shared=true)` works as an edit")
@@ -1347,11 +1395,13 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("words", nargs="*", default=[""], help="run the tests whose names contain one of these")
     parser.add_argument("--part", nargs=2, type=int, default=[1, 1], metavar=("NUMBER", "COUNT"), help="run one of COUNT parts of those tests")
+    parser.add_argument("--only", choices=["short", "long"], help="run only the tests with or without the mark `long`")
     options = parser.parse_args()
     number, count = options.part
     # The tests start thousands of operators, whose imports would otherwise take a fifth of the time.
     os.environ["PYTHON_LAZY_IMPORTS"] = "all"
     tests = [test for name, test in list(globals().items()) if name.startswith("test_") and any(word in name for word in options.words)]
+    tests = [test for test in tests if options.only in (None, "long" if test in long_tests else "short")]
     results = list(ThreadPoolExecutor(2).map(passes, tests[number - 1 :: count]))
     print(f"# {sum(results)} passed, {results.count(False)} failed")
     sys.exit(not all(results))

@@ -32,11 +32,12 @@ def parse_arguments() -> argparse.Namespace:
     test = commands.add_parser("test", prog="scripts/test", description="Run every test whose prerequisites are available, and list the others.")
     test.add_argument("--fresh-seeds", action="store_true", help="run the crates' tests and the simulator with a random seed, or STANCHION_SEED")
     test.add_argument("--lint", action="store_true", help="also run the linters")
+    test.add_argument("--long", action="store_true", help="also run the jobs that are too long for CI")
     clients = commands.add_parser("clients", prog="clients/run", description="Test $STANCHION, or a new build, with real clients and the docs.")
     for command in (check, test, clients):
         command.add_argument("--list", action="store_true", help="print the jobs instead of running them")
         command.add_argument("names", metavar="NAME", nargs="*", help="only the jobs whose name contains a NAME, such as crates/keeper or docs")
-    parser.set_defaults(fail_fast=False, fresh_seeds=False, lint=False)
+    parser.set_defaults(fail_fast=False, fresh_seeds=False, lint=False, long=True)
     return parser.parse_args()
 
 
@@ -61,6 +62,9 @@ def main() -> bool:
     notes: list[str] = []
     if arguments.command == "check":
         jobs, notes = due(jobs, passes, common, arguments.all)
+    elif not arguments.long and not arguments.names and (long := [job for job in jobs if job.is_long]):
+        notes.append(listing(f"Not run: {len(long)} jobs are too long for CI; scripts/test --long runs them.", long, jobs))
+        jobs = [job for job in jobs if not job.is_long]
     if arguments.list:
         print(*(job.name for job in jobs), *notes, sep="\n")
         return True

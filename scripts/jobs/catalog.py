@@ -7,6 +7,7 @@ subjects are chosen here. A file that is the subject of no job and is not in UNT
 import os
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from .build import UNIT_TESTS
 from .job import Files, Job
@@ -67,7 +68,7 @@ CONTROL_PLANE = "etcd kube-apiserver kube-controller-manager"
 MIDDLE_KUBECTLS = {"kinds": ("1.32", "1.31"), "nodes": ("1.32",), "rollout": ("1.32",)}
 SHELL_FIXTURE = "clients/lib.sh"
 # As one job, the suite of `stanchion explore` would reach the time limit.
-EXPLORE_PARTS = 6
+EXPLORE_PARTS = 4
 
 
 class Catalog:
@@ -166,7 +167,9 @@ class Catalog:
         yield self.client("helm-releases/model", model, "clients/helmchart crates/simulator/helm", SERVER, CLIENTS)
         yield self.client("kubevela/recorded", "compat/kubevela replay", "compat/kubevela compat/applications compat/differential", APPLICATIONS)
         for part in range(1, EXPLORE_PARTS + 1):
-            yield self.client(f"explore/{part}", f"clients/explore/suite.py --part {part} {EXPLORE_PARTS}", "clients/explore", ("explore",))
+            suite = f"clients/explore/suite.py --part {part} {EXPLORE_PARTS}"
+            yield self.client(f"explore/{part}", f"{suite} --only short", "clients/explore", ("explore",))
+            yield replace(self.client(f"explore/long-{part}", f"{suite} --only long", "clients/explore", ("explore",)), is_long=True)
 
     def clients(self) -> Iterator[Job]:
         venv = f"{CLIENTS} python3-venv"

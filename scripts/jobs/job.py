@@ -35,6 +35,8 @@ class Job:
     # Cargo locks the build directory, so only one such job runs at a time.
     locks_cargo: bool = False
     is_exclusive: bool = False
+    # CI has no time for it, so scripts/test runs it only on request.
+    is_long: bool = False
 
     @property
     def inputs(self) -> Files:

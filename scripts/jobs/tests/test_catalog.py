@@ -76,5 +76,8 @@ class Repository(unittest.TestCase):
             return set(output.splitlines()) & self.jobs.keys()
 
         self.assertEqual(listed("scripts/check"), self.jobs.keys())
-        self.assertEqual(listed("scripts/test"), {name for name in self.jobs if not name.startswith("lint/")})
+        tests = {name for name in self.jobs if not name.startswith("lint/")}
+        self.assertEqual(listed("scripts/test", "--long"), tests)
+        self.assertEqual(listed("scripts/test"), {name for name in tests if not name.startswith("explore/long-")})
+        self.assertEqual(listed("scripts/test", "explore/long-1"), {"explore/long-1"})
         self.assertEqual(listed("clients/run", "helm-3"), {"helm-3"})
