@@ -3,7 +3,7 @@
 use crate::input::origin::{Origin, scalar_text};
 use crate::inventory::Entry;
 use crate::repository::fields::nodes;
-use crate::secrets::{is_separator, secret_of};
+use crate::secrets::{is_separator, may_be_random, secret_of};
 use object::Value;
 use std::collections::HashSet;
 
@@ -82,8 +82,7 @@ fn is_reference(name: &str) -> bool {
 /// Returns whether the copies of an input are masked. That hides every text that overlaps it, so it must not be a mere
 /// reference or setting, as in `existingSecret`, `tokenUrl` and `passwordKey: password`.
 pub(crate) fn is_traced(name: &str, value: &str) -> bool {
-    let may_be_random = value.len() >= 8 && value.contains(|character: char| character.is_ascii_digit());
-    !is_reference(name) && (has_ending(&letters(name)) || may_be_random && is_credential(name))
+    !is_reference(name) && (has_ending(&letters(name)) || may_be_random(value) && is_credential(name))
 }
 
 #[cfg(test)]

@@ -534,10 +534,14 @@ fn mask_byte_lists(error: &str) -> String {
 
 /// Returns the keys in a Secret's value that may be credentials. A build can copy them into the path of a field.
 fn keys_like_values(document: &Value) -> Vec<String> {
-    let may_be_random = |key: &str| key.len() >= MIN_TOKEN_LENGTH && key.contains(|c: char| c.is_ascii_digit());
     let fields = nodes(document, |_, _| false).flat_map(|(_, part)| entries(part, &[]));
     let is_lone_word = entries(document, &[]).all(|(_, value)| value.is_null());
     fields.filter(|(key, _)| is_lone_word || may_be_random(key)).map(|(key, _)| key.to_owned()).collect()
+}
+
+/// Returns whether a text may have been generated, as a token is.
+pub(crate) fn may_be_random(text: &str) -> bool {
+    text.len() >= MIN_TOKEN_LENGTH && text.contains(|character: char| character.is_ascii_digit())
 }
 
 fn overlaps(secret: &str, text: &str) -> bool {

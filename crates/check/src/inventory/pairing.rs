@@ -332,8 +332,8 @@ fn renamed_sites<'a>(
     // The name of an Application's destination is no path, so another name is another cluster.
     let fixed: HashSet<&Site> =
         old.deployers.iter().chain(new.deployers).filter(|it| is_remote(it)).map(|it| &it.site).collect();
-    // The cluster of a root does not become that of a kubeconfig.
     let failed = new.deployers.iter().filter(|it| it.tool == Tool::User && it.extent == Extent::Failed);
+    // The cluster of a root does not become that of a kubeconfig.
     let roots = old.entries.iter().chain(new.entries).map(|entry| entry.deployer.top());
     let rooted: HashSet<&Site> = roots.chain(failed.clone().map(Arc::as_ref)).map(|root| &root.site).collect();
     let mut overlaps: HashMap<(&Site, &Site), usize> = HashMap::new();

@@ -110,8 +110,11 @@ impl<'a> History<'a> {
             || !self.kinds.contains(kind)
             || now.may_share(target, self.new)
             || now.in_namespace(target[1]).any(|other| may_create(&other.value, name));
+        if is_provided {
+            return None;
+        }
         let similar = now.similar(target);
-        if is_provided || reference.is_setting && !is_input && similar.is_none() {
+        if reference.is_setting && !is_input && similar.is_none() {
             return None;
         }
         let hint = similar.map(|similar| format!("; did you mean {similar}?")).unwrap_or_default();
