@@ -206,8 +206,17 @@ fn run(
         let input = rendered.files.values().fold(plan.text(), |input, objects| input + "\n" + objects);
         let path = directory.to_string_lossy();
         let stable = |message: &str| without_addresses(&message.replace(&*root.to_string_lossy(), ""));
-        error.edit(|message| secrets::mask_input(&stable(message), &input, &path))
+        error.edit(|message| {
+            explain_key(message).unwrap_or_else(|| secrets::mask_input(&stable(message), &input, &path))
+        })
     })
+}
+
+/// Rewords the error about a key that is no string, for which kustomize prints the whole object in Go's syntax.
+fn explain_key(message: &str) -> Option<String> {
+    let object = message.strip_prefix("map[string]interface {}{").filter(|it| it.contains("map[interface {}]"))?;
+    let origin = object.split_once(&format!(r#""{ORIGIN}":"path: "#)).and_then(|(_, rest)| rest.split_once(r"\n"));
+    Some(format!("a key in {} is a number or a Boolean; quote it", origin.map_or("an object", |(file, _)| file)))
 }
 
 /// Removes the memory addresses with which kustomize prints a generator. A review compares the messages of two runs.

@@ -14,6 +14,7 @@ use crate::input::files::KUSTOMIZATIONS;
 use crate::input::origin::{Layers, Patch};
 use crate::input::place::{Fragment, Place};
 use crate::input::{Manifest, file, type_of};
+use crate::inventory::Tool;
 use crate::secrets;
 use object::{Map, Value, map, yaml};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -156,23 +157,29 @@ pub(super) fn kustomization_file(directory: &Path) -> Option<PathBuf> {
     KUSTOMIZATIONS.iter().map(|name| directory.join(name)).find(|path| path.is_file())
 }
 
+/// Returns the entry of a kustomization for a path. With a leading dot, kustomize cannot mistake it for a repository.
+pub(super) fn entry_for(directory: &Path, path: &Path) -> String {
+    Path::new(".").join(paths::relative(directory, path)).display().to_string()
+}
+
 /// Makes a [`Plan`].
 pub(super) struct Planner<'a> {
     names: &'a Names,
     allows_remote: bool,
-    is_for_flux: bool,
+    /// The tool that runs the build.
+    tool: Tool,
     depth: usize,
     plan: Plan,
 }
 
 impl<'a> Planner<'a> {
     pub fn new(names: &'a Names, allows_remote: bool) -> Self {
-        Planner { names, allows_remote, is_for_flux: false, depth: 0, plan: Plan::default() }
+        Planner { names, allows_remote, tool: Tool::User, depth: 0, plan: Plan::default() }
     }
 
-    /// Makes it read the top kustomization as Flux does.
-    pub fn for_flux(self) -> Self {
-        Planner { is_for_flux: true, ..self }
+    /// Makes it read the kustomizations as a deployer does.
+    pub fn for_tool(self, tool: Tool) -> Self {
+        Planner { tool, ..self }
     }
 
     /// Plans the build of a directory. `additions` are kustomizations whose fields are added to the directory's own,
@@ -208,7 +215,7 @@ impl<'a> Planner<'a> {
             self.plan.inputs.extend(other.canonicalize());
         }
         let mut written = self.read(&path).into_iter().next();
-        if self.is_for_flux && self.depth == 0 {
+        if self.tool == Tool::Flux && self.depth == 0 {
             self.plan.warnings.extend(written.iter_mut().flat_map(flux::rewrite));
         }
         let content = written.map(|fragment| self.edit(directory, fragment));
@@ -285,6 +292,9 @@ impl<'a> Planner<'a> {
             return self.omit(Gap::Bootstrap, place, &reason);
         }
         match path.canonicalize() {
+            Ok(base) if base.is_dir() && Path::new(text).is_absolute() => {
+                return self.fail(place, format!("{text}: kustomize accepts only a relative path for a directory"));
+            }
             Ok(base) if base.is_dir() && kustomization_file(&base).is_none() => {
                 return self.fail(place, format!("{text}: the directory has no kustomization.yaml"));
             }
@@ -309,8 +319,7 @@ impl<'a> Planner<'a> {
             _ if self.link(directory, text, place) => drop(self.plan.resources.insert(path.clone())),
             _ => return false,
         }
-        // With a leading dot, kustomize cannot mistake it for a repository.
-        *entry = Path::new(".").join(paths::relative(directory, &path)).display().to_string().into();
+        *entry = entry_for(directory, &path).into();
         true
     }
 
@@ -396,6 +405,10 @@ impl<'a> Planner<'a> {
         let path = paths::clean(&directory.join(text));
         if !path.is_file() {
             return self.fail(place, format!("{text}: no such file"));
+        }
+        if self.tool != Tool::User && Path::new(text).is_absolute() {
+            return self
+                .fail(place, format!("{text}: the deployer has its own checkout, so the path must be relative"));
         }
         self.plan.inputs.extend(path.canonicalize());
         // kustomize follows links before it compares the paths.

@@ -5,7 +5,7 @@ use super::build_options::BuildOption;
 use super::fields::{given, is_true, list, text};
 use super::flux::{self, Artifact, Kustomization, Scan};
 use super::helm::{self, Owner, Release};
-use super::plan::{Plan, Planner, kustomization_file};
+use super::plan::{Plan, Planner, entry_for, kustomization_file};
 use super::references::References;
 use super::{Build, Context, confinement, kustomize, marks, paths, reach, understood, vela};
 use crate::coverage::Gap;
@@ -166,19 +166,16 @@ impl Overlay {
     /// Plans the build of a kustomization file that nothing is known to deploy.
     pub fn of_file(context: &Context<'_>, file: &Path) -> Option<Self> {
         let directory = Path::new(".").join(file).parent()?.canonicalize().ok()?;
-        let mut overlay = Overlay::new(context, directory, Vec::new());
+        let mut overlay = Overlay::new(context, Tool::User, directory, Vec::new());
         if overlay.plan.kustomizations.len() > 1 {
             overlay.plan.layers.label = Some(format!("built from {}", context.names.of(&overlay.directory)));
         }
         Some(overlay)
     }
 
-    fn new(context: &Context<'_>, directory: PathBuf, additions: Vec<Fragment>) -> Self {
-        let plan = Planner::new(&context.names, context.sources.remote_bases).plan(&directory, additions);
-        Overlay::of_plan(context, directory, plan)
-    }
-
-    fn of_plan(context: &Context<'_>, directory: PathBuf, plan: Plan) -> Self {
+    fn new(context: &Context<'_>, tool: Tool, directory: PathBuf, additions: Vec<Fragment>) -> Self {
+        let plan =
+            Planner::new(&context.names, context.sources.remote_bases).for_tool(tool).plan(&directory, additions);
         let file = context.names.of(&kustomization_file(&directory).unwrap_or_default());
         let place = Place::document(&place::Source::new(file, String::new()), 1..1);
         Overlay { directory, plan, place, namespace: String::new(), flux: None, faults: Vec::new() }
@@ -382,7 +379,7 @@ impl<'a> Declared<'a> {
                 Target::Directory(source) => {
                     let additions = Vec::from_iter(source.additions(context));
                     let refusals = context.follows_all().then(|| source.refusals(!additions.is_empty()));
-                    let mut overlay = Overlay::new(context, source.path.clone(), additions);
+                    let mut overlay = Overlay::new(context, Tool::Argo, source.path.clone(), additions);
                     overlay.plan.errors.extend(refusals.into_iter().flatten());
                     overlay.plan.layers.label =
                         Some(format!("built for {} in {}", source.owner.title, manifest.file()));
@@ -480,7 +477,7 @@ impl<'a> Declared<'a> {
         let mut scan = Scan::default();
         if kustomization_file(&directory).is_none() {
             scan.visit(context, &directory, ignore);
-            let resources: Vec<_> = scan.resources.iter().map(|path| path.display().to_string()).collect();
+            let resources = Vec::from_iter(scan.resources.iter().map(|path| entry_for(&directory, path)));
             additions.push(Fragment { value: map! { "resources" => resources }.into(), place: place.clone() });
         }
         for file in &scan.undecodable {
@@ -492,8 +489,7 @@ impl<'a> Declared<'a> {
         for file in &scan.ignored {
             self.build.skip(&context.names, file, "Flux leaves this file out of its source");
         }
-        let plan = Planner::new(&context.names, context.sources.remote_bases).for_flux().plan(&directory, additions);
-        let mut overlay = Overlay::of_plan(context, directory, plan);
+        let mut overlay = Overlay::new(context, Tool::Flux, directory, additions);
         let kustomizations = overlay.plan.kustomizations.keys().filter_map(|directory| kustomization_file(directory));
         for file in kustomizations.filter(|file| ignore.excludes(file)) {
             self.build.opaque(Opaque::Transformer, vec![file]);

@@ -373,3 +373,42 @@ fn a_root_that_fails_to_build_in_another_copy_deletes_nothing() {
     let other = [("web/kustomization.yaml", "resources: [absent.yaml]")];
     expect(&compare(repository(&files).path(), repository(&other).path()), "data loss", true);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_absolute_path_fails_where_it_fails_for_kustomize_or_the_deployer() {
+    for (deployer, entry, expected) in [
+        ("", "apps/base", &["error"][..]),
+        ("", "apps/base/a.yaml", &[]),
+        (FLUX, "apps/base/a.yaml", &["error"]),
+        (APPLICATION, "apps/base/a.yaml", &["error"]),
+    ] {
+        let files = [
+            ("deployer.yaml", deployer),
+            ("apps/kustomization.yaml", "resources: [base]"),
+            ("apps/base/kustomization.yaml", "resources: [a.yaml]"),
+            ("apps/base/a.yaml", CONFIG_MAP),
+        ];
+        let (old, new) = (repository(&files), repository(&files));
+        let kustomization = format!("resources: [{}]", new.path().join(entry).display());
+        std::fs::write(new.path().join("apps/kustomization.yaml"), kustomization).unwrap();
+        assert_eq!(severities(&compare(old.path(), new.path()), "relative"), expected, "{deployer} {entry}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_error_about_a_numeric_key_names_its_file() {
+    for kind in ["ConfigMap", "Secret"] {
+        let object =
+            format!("{{apiVersion: v1, kind: {kind}, metadata: {{name: ports}}, data: {{9000: aHVudGVyMg==}}}}");
+        let files = [("kustomization.yaml", "resources: [ports.yaml]"), ("ports.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("ports.yaml", &object)]);
+        assert_eq!(
+            severities(&report, "a key in ports.yaml is a number or a Boolean; quote it"),
+            ["error"],
+            "{report}"
+        );
+        expect(&report, "aHVudGVyMg", false);
+    }
+}
