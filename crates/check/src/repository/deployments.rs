@@ -203,7 +203,7 @@ impl<'a> Deployments<'a> {
         Arc::make_mut(&mut node.deployer).requires_namespace =
             severity == Severity::Error && !self.installation.uses_kubectl;
         build.findings.extend(overlay.faults.iter().map(|fault| Finding { severity, ..fault.clone() }));
-        let unset = flux::finish(flux, &self.declared, self.context, severity, build);
+        let unset = flux::finish(flux, &self.declared, self.context, node.has_outside_parent, severity, build);
         node.unset = Some((flux.clone(), unset));
     }
 

@@ -108,7 +108,8 @@ fn objects(
             return Err(Failure::Certain);
         }
         match &overlay.flux {
-            Some(flux) => drop(flux::finish(flux, &references, context, Severity::Note, &mut build)),
+            // The previous settings do not show whether it had a parent outside the files.
+            Some(flux) => drop(flux::finish(flux, &references, context, true, Severity::Note, &mut build)),
             None => build.manifests.iter_mut().for_each(|manifest| super::prepare(context, manifest)),
         }
     }

@@ -375,7 +375,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         work_tree: sources.work_tree.clone(),
         cluster_kinds: context.cluster_kinds,
         outputs,
-        substitutes: context.supply.substitutes(&holdings),
+        substitutes: if sources.reviews { context.supply.substitutes(&holdings) } else { Default::default() },
     }
 }
 

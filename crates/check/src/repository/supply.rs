@@ -57,7 +57,7 @@ impl Supply {
 
     /// Returns the objects that this pass has used for a cluster which does not get them.
     pub fn substitutes(&self, holdings: &Holdings) -> Substitutes {
-        let Ok(used) = self.used.lock() else { return Substitutes::new() };
+        let Some(used) = self.used.lock().ok().filter(|used| !used.is_empty()) else { return Substitutes::new() };
         let mut found = Substitutes::new();
         for (site, holding) in holdings.clusters() {
             let own: HashSet<_> = holdings.own(site).map(|(object, _)| object).collect();
@@ -116,7 +116,8 @@ impl Holdings {
     /// Returns those copies, and the possible substitutes for the other objects. The user may apply a substitute, but nothing
     /// proves that. So a change cannot begin to rely on one.
     fn providers<'a>(&'a self, site: &'a Site, holding: &Holding, previous: Option<&Substitutes>) -> Vec<&'a Provider> {
-        let own: HashSet<_> = self.own(site).map(|(object, _)| object).collect();
+        let mut providers = Vec::from_iter(self.own(site));
+        let own: HashSet<_> = providers.iter().map(|&(object, _)| object).collect();
         let was_substituted = |object: &[String; 2]| {
             // The names of a cluster in two copies of a repository start differently.
             let is_same = |name: &String| shared_suffix(name, &site.name) > 0;
@@ -126,6 +127,7 @@ impl Holdings {
         let others =
             self.0.iter().filter(|(site, it)| !site.is_cluster || it.deployers.is_disjoint(&holding.deployers));
         let copies = others.flat_map(|(_, other)| &other.providers);
-        self.own(site).chain(copies.filter(|(object, _)| !own.contains(object) && was_substituted(object))).collect()
+        providers.extend(copies.filter(|(object, _)| !own.contains(object) && was_substituted(object)));
+        providers
     }
 }

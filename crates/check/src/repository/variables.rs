@@ -19,6 +19,17 @@ pub(super) struct PostBuild {
 }
 
 impl PostBuild {
+    /// Takes the user's values for the variables that have an unknown value, or that an unknown source may set. The known
+    /// values stay, because each Kustomization has its own.
+    pub fn fill_gaps(&mut self, given: &Variables, may_have_other_sources: bool) {
+        for (name, value) in given {
+            if may_have_other_sources || !self.is_complete || self.variables.contains_key(name) {
+                let known = self.variables.entry(name.clone()).or_default();
+                *known = known.take().or(value.clone());
+            }
+        }
+    }
+
     /// Gives an unknown value to each variable in an object that only a missing source can set, so that no default applies.
     pub fn doubt_defaults(&mut self, object: &Value) {
         if self.is_complete {

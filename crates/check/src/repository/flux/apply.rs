@@ -9,11 +9,10 @@ use crate::inventory::has_flux_option;
 use crate::repository::fields::{add_metadata, is_true, list};
 use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
-use crate::repository::variables::{self, PostBuild, is_variable_name};
+use crate::repository::variables::{self, is_variable_name};
 use crate::repository::{Build, Context};
 use crate::unknown::has_placeholder;
 use object::Value;
-use runtime::internal::Semantics;
 use std::collections::HashSet;
 
 /// A variable that no source had set when an object was built.
@@ -27,27 +26,20 @@ pub(in crate::repository) struct Unset {
 pub(in crate::repository) fn finish(
     flux: &Kustomization,
     references: &References,
-    Context { variables: own, sources, .. }: &Context<'_>,
+    context: &Context<'_>,
+    has_outside_parent: bool,
     severity: Severity,
     build: &mut Build,
 ) -> Vec<Unset> {
     let (mut post_build, mut unset) = (flux.variables(references), Vec::new());
-    if let Some(PostBuild { variables, is_complete, .. }) = &mut post_build {
-        for name in variables.keys().filter(|name| !is_variable_name(name)) {
+    if let Some(post_build) = &mut post_build {
+        for name in post_build.variables.keys().filter(|name| !is_variable_name(name)) {
             let message = format!("'{name}' var name is invalid, must match '^[_[:alpha:]][_[:alpha:][:digit:]]*$'");
             let field = field::child("spec.postBuild.substitute", name);
             build.findings.push(flux.manifest.finding(Diagnostic::new(severity, &field, message)));
         }
-        // The user's values only fill the gaps, because each Kustomization has its own value for a name.
         // A review must see that a variable has left its sources. Only a parent outside the files could still set it.
-        let is_closed = sources.reviews && *is_complete && severity == Severity::Error;
-        for (name, value) in own {
-            if is_closed && !variables.contains_key(name) {
-                continue;
-            }
-            let known = variables.entry(name.clone()).or_default();
-            *known = known.take().or(value.clone());
-        }
+        post_build.fill_gaps(&context.variables, !context.sources.reviews || has_outside_parent);
     }
     let secrets = flux.secret_variables(references);
     build.manifests.retain_mut(|manifest| {
@@ -58,10 +50,10 @@ pub(in crate::repository) fn finish(
         manifest.unknowns.hide_encrypted(&mut manifest.value);
         manifest.unknowns.inherit(&flux.manifest.unknowns);
         let Some(post_build) = &mut post_build else {
-            variables::substitute_cautiously(manifest, own);
+            variables::substitute_cautiously(manifest, &context.variables);
             return true;
         };
-        if sources.reviews || sources.semantics >= Semantics::V0_5 {
+        if context.follows_all() {
             post_build.doubt_defaults(&manifest.value);
         }
         let written = [manifest.value.name(), manifest.value.namespace()].concat();
