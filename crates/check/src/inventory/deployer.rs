@@ -4,7 +4,7 @@ use super::{Interim, Listing, Method, Opaque, Packaging, Scope, Site, Update};
 use crate::input::place::Place;
 use crate::input::{Manifest, type_of};
 use crate::proof::Doubt;
-use crate::repository::fields::{is_true, list, text};
+use crate::repository::fields::{is_true, list};
 use crate::unknown::{is_unknown_at, may_equal};
 use object::Value;
 use object::selector::Labels;
@@ -200,15 +200,6 @@ impl Deployer {
     /// Returns the site that has the deploying object.
     pub fn home(&self) -> &Site {
         &self.parent.as_deref().unwrap_or(self).site
-    }
-
-    /// Returns whether it is an Application that its ApplicationSet may not update, so that it has earlier settings.
-    pub fn may_be_outdated(&self) -> bool {
-        self.parent.as_deref().filter(|parent| parent.tool == Tool::ArgoSet).is_some_and(|set| {
-            let policy = text(&set.object, &["spec", "syncPolicy", "applicationsSync"]);
-            ["create-only", "create-delete"].iter().any(|wanted| may_equal(policy, wanted))
-                || !list(&set.object, &["spec", "ignoreApplicationDifferences"]).is_empty()
-        })
     }
 
     /// Returns whether its ApplicationSet generates it only for the clusters that have certain labels.

@@ -1,6 +1,7 @@
 //! The objects that a deployer deletes.
 
 use super::hook::is_helm_hook;
+use super::lag::{ARGO_PRUNE, FINALIZERS, FLUX_PRUNE};
 use super::request::is_updated_in_place;
 use super::{Deployer, Entry, Method, Opaque, Operation, Request, Tool, Update, has_argo_option, has_flux_option};
 use crate::input::{Manifest, is_crd};
@@ -8,8 +9,6 @@ use crate::repository::fields::text;
 use crate::unknown::may_equal;
 use object::Value;
 
-const FLUX_PRUNE: &[&str] = &["spec", "prune"];
-const ARGO_PRUNE: &[&str] = &["spec", "syncPolicy", "automated", "prune"];
 const ARGO_FINALIZER: &str = "resources-finalizer.argocd.argoproj.io";
 pub(crate) const RESOURCE_POLICY: &str = "helm.sh/resource-policy";
 /// Stands for `keep` on an item of a list that lacks it. An upgrade reads the item, but an uninstallation reads the list.
@@ -31,6 +30,13 @@ pub(crate) fn has_keep_policy(object: &Value) -> bool {
     object.annotation(RESOURCE_POLICY) == Some("keep")
 }
 
+/// Returns whether an object is marked so that one of the tools does not delete it.
+pub(crate) fn has_protection(object: &Value) -> bool {
+    has_keep_policy(object)
+        || has_flux_option(object, "prune", "disabled")
+        || ["Prune=false", "Delete=false"].iter().any(|option| has_argo_option(object, option))
+}
+
 impl Deployer {
     /// Returns whether an object that it does not prune can still be deleted with it. Flux and Helm forget such an object.
     pub fn endangers_orphan(&self, manifest: &Manifest) -> bool {
@@ -40,21 +46,25 @@ impl Deployer {
     /// Returns whether an Application leaves an object when it is deleted itself.
     fn spares_in_cascade(&self, object: &Value) -> bool {
         let is_marked = has_argo_option(object, "Delete=false") || has_keep_policy(object);
-        is_marked && !self.may_skip_updates(object) || is_crd(object)
+        is_marked && !self.may_lack_protection(object) || is_crd(object)
     }
 
     /// Returns whether it deletes one of its objects for a reason. An unknown setting is assumed to allow that.
     pub fn deletes(&self, object: &Value, removal: Removal) -> bool {
         let is_kept_by_helm = has_keep_policy(object);
+        let is_outdated = self.may_be_outdated();
         // Only recent versions of Argo CD also read the sync options from the Application.
         match (self.tool, removal) {
             (Tool::User, _) | (Tool::ArgoSet, Removal::Cascade) => true,
             (Tool::Flux | Tool::Argo | Tool::ArgoSet, Removal::Reinstallation) => {
                 self.deletes(object, Removal::Cascade)
             }
-            (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.may_skip_updates(object) => false,
+            (Tool::Flux, _) if has_flux_option(object, "prune", "disabled") && !self.may_lack_protection(object) => {
+                false
+            }
+            (Tool::Flux, _) if is_outdated => true,
             (Tool::Flux, Removal::Prune) => self.may_be_set(FLUX_PRUNE),
-            (Tool::Flux | Tool::Helm, Removal::Cascade) if self.is_set(&["spec", "suspend"]) => false,
+            (Tool::Flux | Tool::Helm, Removal::Cascade) if self.is_set(&["spec", "suspend"]) && !is_outdated => false,
             (Tool::Flux, Removal::Cascade) => match text(&self.object, &["spec", "deletionPolicy"]) {
                 "" | "MirrorPrune" => self.may_be_set(FLUX_PRUNE),
                 policy => policy != "Orphan",
@@ -64,15 +74,17 @@ impl Deployer {
                 let is_manual = self.object.at(&enabled) == Some(&Value::Bool(false)) && !self.is_unknown(&enabled);
                 let prunes =
                     self.may_be_set(ARGO_PRUNE) && !is_manual || self.may_be_set(&["operation", "sync", "prune"]);
-                let is_protected = has_argo_option(object, "Prune=false") && !self.may_skip_updates(object);
-                (prunes || self.may_be_outdated()) && !is_protected
+                let is_protected = has_argo_option(object, "Prune=false") && !self.may_lack_protection(object);
+                (prunes || is_outdated) && !is_protected
             }
             (Tool::Argo, Removal::Cascade) => {
                 let finalizers = self.object.meta_list("finalizers");
                 let cascades =
                     finalizers.iter().any(|name| name.starts_with(ARGO_FINALIZER) || may_equal(name, ARGO_FINALIZER))
-                        || self.is_unknown(&["metadata", "finalizers"]);
-                (cascades || self.may_be_outdated()) && !self.spares_in_cascade(object)
+                        || self.is_unknown(FINALIZERS);
+                // No later sync can bring the annotation to the cluster.
+                let is_spared = if self.syncs_by_hand() { is_crd(object) } else { self.spares_in_cascade(object) };
+                (cascades || is_outdated) && !is_spared
             }
             (Tool::ArgoSet, Removal::Prune) if !self.has_own_policy => true,
             (Tool::ArgoSet, Removal::Prune) => !["create-only", "create-update"]

@@ -6,7 +6,8 @@ use crate::repository::fields::{is_true, list, text};
 use object::Value;
 
 /// The options with which Flux leaves an existing object as it is.
-const FLUX_SKIPS: [(&str, &str); 3] = [("ssa", "ignore"), ("ssa", "ifnotpresent"), ("reconcile", "disabled")];
+pub(super) const FLUX_SKIPS: [(&str, &str); 3] =
+    [("ssa", "ignore"), ("ssa", "ifnotpresent"), ("reconcile", "disabled")];
 
 const FORCED_UPGRADE: &[&str] = &["spec", "upgrade", "force"];
 
@@ -85,18 +86,6 @@ impl Deployer {
         match self.tool {
             Tool::Flux => has_flux_option(object, "ssa", "ignore") || has_flux_option(object, "reconcile", "disabled"),
             Tool::Argo => object.annotation("argocd.argoproj.io/hook") == Some("Skip"),
-            Tool::User | Tool::ArgoSet | Tool::Helm => false,
-        }
-    }
-
-    /// Returns whether it may never update an object, so that the cluster may lack the annotations that it has in Git.
-    pub fn may_skip_updates(&self, object: &Value) -> bool {
-        match self.tool {
-            Tool::Flux => {
-                FLUX_SKIPS.iter().any(|(name, value)| may_have_flux_option(object, name, value))
-                    || self.is_set(&["spec", "suspend"]) && has_flux_option(object, "prune", "disabled")
-            }
-            Tool::Argo => self.ignores(object) || super::Retained::of(self, object).keeps_protections(),
             Tool::User | Tool::ArgoSet | Tool::Helm => false,
         }
     }

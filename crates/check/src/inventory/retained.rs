@@ -1,7 +1,6 @@
 //! The fields whose live values Argo CD retains in an update, by `ignoreDifferences` and `RespectIgnoreDifferences=true`.
 
-use super::deployer::SYNC_OPTIONS;
-use super::{Deployer, RESOURCE_POLICY};
+use super::Deployer;
 use crate::input::type_of;
 use crate::repository::fields::{list, text};
 use crate::repository::wildcard::matches_with_braces;
@@ -20,10 +19,13 @@ pub(crate) struct Retained {
 
 impl Retained {
     pub fn of(deployer: &Deployer, object: &Value) -> Self {
+        let is_respected = deployer.has_sync_option("RespectIgnoreDifferences=true");
+        if is_respected { Retained::ignored(deployer, object) } else { Retained::default() }
+    }
+
+    /// Returns the fields that the comparison ignores, whether or not an update retains them.
+    pub fn ignored(deployer: &Deployer, object: &Value) -> Self {
         let mut retained = Retained::default();
-        if !deployer.has_sync_option("RespectIgnoreDifferences=true") {
-            return retained;
-        }
         for rule in list(&deployer.object, &["spec", "ignoreDifferences"]).iter().filter(|rule| selects(rule, object)) {
             let strings = |key| list(rule, &[key]).iter().filter_map(Value::as_str);
             retained.paths.extend(strings("jsonPointers").map(pointer_steps));
@@ -38,23 +40,19 @@ impl Retained {
 
     /// Returns whether a replacement of a bound claim has the fields that the cluster has set.
     pub fn keeps_binding(&self, claim: &Value) -> bool {
-        let covers = |key: &str| self.paths.iter().any(|path| *path == ["spec"] || *path == ["spec", key]);
+        let covers = |key| self.covers(&["spec", key]);
         covers("volumeName") && (covers("storageClassName") || claim.at(&["spec", "storageClassName"]).is_some())
     }
 
-    /// Returns whether an update keeps the annotations that can protect an object from deletion.
-    pub fn keeps_protections(&self) -> bool {
-        let covers = |key: &str| {
-            let field = ["metadata", "annotations", key];
-            self.paths.iter().any(|path| path.iter().zip(field).all(|(step, own)| step == own))
-        };
-        [SYNC_OPTIONS, RESOURCE_POLICY].into_iter().any(covers)
+    /// Returns whether they include a whole field.
+    pub fn covers(&self, field: &[&str]) -> bool {
+        self.paths.iter().any(|path| field.get(..path.len()).is_some_and(|start| path == start))
     }
 
     /// Returns whether an update keeps one value of a Secret or a ConfigMap. `stringData` overrides a retained `data`.
     pub fn keeps_value(&self, object: &Value, key: &str) -> bool {
         let section = if object.at(&["stringData", key]).is_some() { "stringData" } else { "data" };
-        self.paths.iter().any(|path| *path == [section] || *path == [section, key])
+        self.covers(&[section, key])
     }
 
     /// Returns a copy of `old` that does not differ from `new` in the retained fields, if there are any.

@@ -11,7 +11,7 @@ use crate::finding::{Diagnostic, Severity};
 use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::phase::Phase;
 use crate::inventory::servers::defined_type;
-use crate::inventory::{Conversion, Deployer, Entry, Extent, Operation, Site, Tool, Update};
+use crate::inventory::{Conversion, Deployer, Entry, Extent, Operation, Site, Tool, Update, has_protection};
 use crate::platform;
 use crate::proof::Doubt;
 use crate::repository::fields::list;
@@ -248,14 +248,8 @@ impl<'a> Comparison<'a, '_> {
                     Action::Delete,
                     format!("{} is assumed to delete it, because its settings are unknown", deployer.name),
                 ),
-                Fate::Deleted(_) if deployer.may_be_outdated() => {
-                    let risk =
-                        "its ApplicationSet does not update every setting, so pruning may be enabled in the cluster";
-                    (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
-                }
-                Fate::Deleted(_) if deployer.may_skip_updates(&manifest.value) => {
-                    let risk = "it may never be updated, so the cluster may lack any protection that it has in Git";
-                    (Action::Delete, format!("{risk}; {} then deletes it", deployer.name))
+                Fate::Deleted(_) if let Some(lag) = lag_behind_files(entry) => {
+                    (Action::Delete, format!("{lag}; {} then deletes it", deployer.name))
                 }
                 Fate::Deleted(_) => (Action::Delete, format!("{} deletes it", deployer.name)),
                 Fate::Orphaned => {
@@ -282,7 +276,7 @@ impl<'a> Comparison<'a, '_> {
         if review.settings.reviews && is_at_risk && review.loss_of_deletion(entry, "").is_some() {
             let message = format!(
                 "{} does not prune it, but still tracks it, so deleting or renaming that Application can delete it; \
-                add the sync option Delete=false in an earlier change",
+                add the sync option Delete=false in an earlier change, and sync it",
                 deployer.name
             );
             let severity =
@@ -409,6 +403,20 @@ impl<'a> Comparison<'a, '_> {
         let cluster = if site.is_cluster { format!(" in the cluster {}", site.name) } else { String::new() };
         finding.message = format!("{NOT_COMPARED}{name}{cluster}: {}", finding.message);
         self.effects.add_unknown(name, &site.name, finding, is_accepted, settings);
+    }
+}
+
+/// Returns why the cluster may lack a setting of the files that would prevent the deletion of an object.
+fn lag_behind_files(Entry { manifest, deployer, .. }: &Entry) -> Option<&'static str> {
+    let object = &manifest.value;
+    if deployer.may_be_outdated() {
+        Some("the parent of its deployer does not update every setting, so pruning may be enabled in the cluster")
+    } else if has_protection(object) && deployer.may_lack_protection(object) {
+        Some("it may never be updated, so the cluster may lack the protection that it has in Git")
+    } else if has_protection(object) && deployer.syncs_by_hand() {
+        Some("its Application is synced by hand, so the cluster may lack the protection that it has in Git")
+    } else {
+        None
     }
 }
 

@@ -9,7 +9,7 @@ use super::{Review, harmless, key, loss, readers, volumes};
 use crate::finding::{Finding, Severity};
 use crate::input::{Manifest, files, type_of};
 use crate::inventory::pairing::Revision;
-use crate::inventory::{Deployer, Entry, Extent, Interim, Opaque, Operation, Site, Tool, Update, identity};
+use crate::inventory::{Deployer, Entry, Extent, Interim, Opaque, Operation, Removal, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
 use crate::repository::fields::{list, spec_of, text};
@@ -66,7 +66,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
         found.extend(reason.map(|reason| about(new, &new.site, reason)));
     }
     found.extend(of_values(successors, edits));
-    found.extend(of_settings(review, successors));
+    found.extend(of_settings(review, successors, edits));
     let controllers = review.new.entries.iter().filter(|it| it.manifest.scope.is_some());
     let pairs = review.new.entries.iter().enumerate().filter_map(|(at, new)| Some((review.previous(at)?, new)));
     let labels = |entry: &Entry<'a>| entry.manifest.value.at(&["metadata", "labels"]);
@@ -153,6 +153,13 @@ fn of_previous<'a>(
     let may_be_enabled = !old.prunes() || old.is_assumed_to_prune() && !new.is_assumed_to_prune();
     if new.tool.of_cluster() == Some(Tool::Argo) && new.prunes() && may_be_enabled {
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
+        return Some((Severity::Warning, reason.to_owned()));
+    }
+    let stops = |removal| old.deletes(&Value::Null, removal) && !new.deletes(&Value::Null, removal);
+    if new.parent.as_deref().is_some_and(Deployer::syncs_by_hand)
+        && [Removal::Prune, Removal::Cascade].into_iter().any(stops)
+    {
+        let reason = "it keeps deleting objects until someone syncs its parent; do that before the next change";
         return Some((Severity::Warning, reason.to_owned()));
     }
     if successors.is_affected(old) {
@@ -350,7 +357,7 @@ fn clusters_by_name(revision: Revision<'_>) -> HashMap<SharedName<'_>, HashSet<&
 }
 
 /// Returns the deployers, the sources and the objects with an edited setting whose effect only the cluster can show.
-fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Uncompared<'a>> {
+fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
     let of_edit = |old: &Value, new: &Value| {
         let field = understood::uncomparable_edit(type_of(new).2, old, new)?;
         Some(format!("the effect of the change to {field} depends on the state of the cluster"))
@@ -362,7 +369,7 @@ fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Unco
             .extend(of_edit(&old.object, &new.object).map(|reason| about(new, &new.site, (Severity::Warning, reason))));
     }
     for new in review.new.deployers {
-        found.extend(of_transition(review, successors, new).map(|reason| about(new, &new.site, reason)));
+        found.extend(of_transition(review, successors, edits, new).map(|reason| about(new, &new.site, reason)));
     }
     for (position, entry) in review.new.entries.iter().enumerate() {
         let Some(before) = review.previous(position) else { continue };
@@ -380,21 +387,29 @@ fn of_settings<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<Unco
 }
 
 /// Returns why a current deployer may apply the new files with its previous settings, to an unknown effect.
-fn of_transition(review: &Review, successors: &Successors, new: &Deployer) -> Option<Reason> {
+fn of_transition(review: &Review, successors: &Successors, edits: &Edits, new: &Deployer) -> Option<Reason> {
     if matches!(new.interim, Interim::Unknown) {
         let description = "a deployer that can see the new files before its new settings, which could not be built";
         return Some(affecting(description, successors.may_delete(&new.name)));
     }
-    if !new.may_be_outdated() {
+    let is_skipped = |edit: &&Edit| {
+        let Entry { manifest, deployer, .. } = edit.entry;
+        let skips = |field: &String| deployer.may_skip(&manifest.value, &Vec::from_iter(field.splitn(2, '.')));
+        edit.kind == EditKind::Update && edit.fields.iter().any(skips)
+    };
+    if edits.used_by(&new.object, new.home()).iter().any(is_skipped) {
+        return Some(affecting("one of its inputs, which the deployer of that input may not update", true));
+    }
+    if !new.may_have_earlier(&["spec"]) {
         return None;
     }
     // An edit of its destination gives it another site, so only its name identifies it.
     let is_same = |old: &&Arc<Deployer>| {
-        old.name == new.name && old.parent.as_deref().is_some_and(|set| review.pairing.site(set) == new.home())
+        old.name == new.name && old.parent.as_deref().is_some_and(|it| review.pairing.site(it) == new.home())
     };
     let specs = Vec::from_iter(review.old.deployers.iter().filter(is_same).map(|old| old.object.get("spec")));
     (!specs.is_empty() && !specs.contains(&new.object.get("spec")))
-        .then(|| affecting("an Application that its ApplicationSet may not update", true))
+        .then(|| affecting("a deployer that its parent may not update", true))
 }
 
 /// Returns the objects in which an unknown value changes, if data depends on that value.

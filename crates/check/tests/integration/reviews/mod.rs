@@ -17,6 +17,7 @@ mod handovers;
 mod hazards;
 mod hooks;
 mod interim;
+mod lags;
 mod leftovers;
 mod marks;
 mod masking;
