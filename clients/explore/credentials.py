@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A third operator, which polls. A Database gets a Service, a password, a Deployment with a claim, and values that are derived from those.
 
-It is correct unless its arguments name some of the planted bugs. `encodes`, `labels`, `revisions` and `salted` select other correct behavior.
+It is correct unless its arguments name some of the planted bugs. `encodes`, `labels`, `revisions`, `salted` and `schema-NUMBER` select other correct behavior.
 """
 
 import base64
@@ -123,6 +123,12 @@ def reconcile(database: Json) -> None:
         send("POST", JOBS, {"metadata": metadata, "spec": {"template": {"spec": job}}})
         send("DELETE", f"{JOBS}/{name}?propagationPolicy=Background")
         migrated.add(uid)
+    for schema in [bug.removeprefix("schema-") for bug in BUGS if bug.startswith("schema-")]:
+        is_upgraded = uid not in addresses
+        selector = {"absent": "label"} if is_upgraded and "unschedulable-upgrade" in BUGS else {}
+        migration = {"restartPolicy": "Never", "containers": [{"name": "db", "image": "migrate"}], "nodeSelector": selector}
+        if not (is_upgraded and "skips-upgrade" in BUGS) and not find(f"{JOBS}/{name}-{schema}"):
+            send("POST", JOBS, {"metadata": metadata | {"name": f"{name}-{schema}"}, "spec": {"template": {"spec": migration}}})
     if "labels" in BUGS and ("labels-once" not in BUGS or uid in addresses):
         for member in json.load(send("GET", PODS))["items"]:
             member["metadata"]["labels"]["role"] = "primary"

@@ -1021,6 +1021,27 @@ def test_an_upgrade_needs_an_earlier_version_that_works(work: Path) -> None:
         expect(result.stderr, "the earlier version did not work", cause)
 
 
+def test_a_migration_has_to_run_after_an_upgrade(work: Path) -> None:
+    replay = {"stanchionReplay": 2, "scenario": {"operator": "./credentials.py schema-2", "steps": ["small.yaml"]}}
+    replay |= {"checks": {"upgradeFrom": "./credentials.py schema-1"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
+    (work / "replay").write_text(json.dumps(replay))
+    explore(work, 0, f"--replay={work}/replay")
+    for bug, cause in [("skips-upgrade", "may have omitted a migration"), ("unschedulable-upgrade", "without a ready Pod after an upgrade")]:
+        expect(explore(work, 2, f"--replay={work}/replay", f"--operator=./credentials.py schema-2 {bug}").stderr, cause, "Job default/db-2")
+
+
+def test_the_checkout_of_an_earlier_version_is_built_like_the_project(work: Path) -> None:
+    (work / "v1/cmd/operator").mkdir(parents=True)
+    (work / "v1/cmd/operator/main.go").write_text("package main")
+    replay = {"stanchionReplay": 2, "scenario": {"operator": "", "steps": ["config/samples/db.yaml"]}}
+    replay |= {"checks": {"project": True, "upgradeFrom": "v1"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
+    (work / "replay").write_text(json.dumps(replay))
+    # The last argument of `go build` is the package, which has to exist in the working directory.
+    go = f'[ "$1" = build ] || exit 0; cd "$6" && echo "echo $PWD >>{work}/started; exec {HERE}/settings.py" >"$3" && chmod +x "$3"'
+    explore_project(work, 0, {}, "--replay=replay", go=go)
+    assert set((work / "started").read_text().split()) == {str(work.resolve()), str(work.resolve() / "v1/cmd/operator")}
+
+
 def test_an_operator_that_keeps_failing_after_an_upgrade_or_a_restart_is_no_result(work: Path) -> None:
     for fault, bugs, cause in [("upgrade", "", "rejected `create configmaps`"), ("restart", "complains", "Reconciler error")]:
         replay = {"stanchionReplay": 2, "scenario": {"operator": f"./settings.py cannot-adopt {bugs}", "steps": ["small.yaml"]}}

@@ -37,7 +37,6 @@ pub(crate) fn classify(
     differences: Vec<Symptom>,
 ) -> Differences {
     let fresh = fresh(actions);
-    let manifest = |id: &Id| fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(id));
     let mut classified = Differences::default();
     let mut defaults = Vec::new();
     let is_edit = actions.split_last().is_some_and(|(last, earlier)| {
@@ -63,10 +62,8 @@ pub(crate) fn classify(
         };
         let keeps_immutable =
             difference.object().is_some_and(|object| immutable.iter().any(|cause| explains(cause, object)));
-        let is_in_spec = matches!(&difference, Symptom::Field { field, .. } if is_within(field, "spec"));
-        let may_have_defaults = |id: &&Id| id.builtin_kind().is_empty() || !written.contains(id);
-        let manifest = difference.object().filter(|_| is_in_spec).filter(may_have_defaults).and_then(manifest);
-        if manifest.is_some_and(|manifest| !expects_declared_value(manifest, &difference)) {
+        let may_have_defaults = |id: &Id| id.builtin_kind().is_empty() || !written.contains(id);
+        if difference.object().is_some_and(may_have_defaults) && is_default(&difference, &fresh) {
             defaults.push(difference);
         } else if may_be_intended(&difference) && (keeps_immutable || !is_setback(&difference, Some(state)))
             || keeps_immutable && is_condition(&difference)
@@ -83,6 +80,13 @@ pub(crate) fn classify(
         classified.wrong.extend(defaults);
     }
     classified
+}
+
+/// Returns whether a difference is in the `spec` of one of the `fresh` manifests, and its expected value is not theirs.
+pub(crate) fn is_default(difference: &Symptom, fresh: &[Action]) -> bool {
+    let Symptom::Field { object, field, .. } = difference else { return false };
+    let manifest = fresh.iter().flat_map(|action| &action.manifests).find(|it| it.declares(object));
+    is_within(field, "spec") && manifest.is_some_and(|manifest| !expects_declared_value(manifest, difference))
 }
 
 /// Returns whether the new cluster has kept the manifest's own value in a field that differs.

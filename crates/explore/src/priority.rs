@@ -2,7 +2,7 @@
 
 use crate::perturbation::{Fault, Perturbation};
 use crate::plan::Rank;
-use crate::scenario::Action;
+use crate::scenario::{Action, Sequence};
 use std::collections::BTreeMap;
 
 /// How far a perturbation is postponed for each earlier one that probably tests the same code.
@@ -52,7 +52,7 @@ fn first_rank(planned: &Planned<'_>) -> Rank {
             ("create", _) => 1,
             _ => planned.rank + 2,
         },
-        Fault::StaleRestart { .. } => planned.rank,
+        Fault::StaleRestart { .. } | Fault::Upgrade {} => planned.rank,
         _ => planned.rank + 2,
     }
 }
@@ -66,6 +66,8 @@ fn case(planned: &Planned<'_>) -> String {
     };
     match fault {
         Fault::StaleRestart { from, before, .. } => format!("stale {} {}", action(*from), before.is_some()),
+        // Each edit has other objects for the new version to take over, or to change.
+        Fault::Upgrade {} => format!("upgrade {step} {}", Sequence::describe(planned.actions)),
         // The replicas of an object differ only in their numbers.
         _ if fault.trigger().is_some() || matches!(fault, Fault::FailedRead { .. } | Fault::DeletedChild { .. }) => {
             format!("{fault:?} {early_step}").replace(|c: char| c.is_ascii_digit(), "")

@@ -59,10 +59,7 @@ impl Reference {
     /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them, but not
     /// an edit of the objects that an earlier version has created.
     pub fn includes(&self, perturbation: &Perturbation) -> bool {
-        let is_essential = matches!(
-            perturbation.fault,
-            Fault::Crash { .. } | Fault::Restart {} | Fault::StaleRestart { .. } | Fault::DeletedChild { .. }
-        );
+        let is_essential = matches!(perturbation.fault, Fault::Crash { .. }) || perturbation.fault.is_at_rest();
         let (sequence, step) = (&self.sequence, perturbation.last_step());
         if step < sequence.first_new {
             let precedes_edit = sequence.actions.get(step).is_some_and(|next| !next.edits.is_empty());
@@ -292,6 +289,16 @@ pub(crate) fn stuck_deletions(run: &Recording) -> Vec<Symptom> {
 mod tests {
     use super::*;
     use crate::edit::Edit;
+
+    #[test]
+    fn an_upgrade_follows_an_edit_that_gets_only_some_faults() {
+        let sample = Action::new(Step::Apply("a".into()), Vec::new());
+        let sequence = Sequence { first_extra: Some(2), ..Sequence::new(vec![sample.clone(), sample], 2) };
+        let reference = Reference::new(sequence, Vec::new());
+        for (fault, expected) in [(Fault::Upgrade {}, true), (Fault::Restart {}, true), (Fault::Downtime {}, false)] {
+            assert_eq!(reference.includes(&Perturbation { step: 2, fault, early_step: false }), expected);
+        }
+    }
 
     #[test]
     fn only_an_upgrade_before_an_edit_is_repeated_in_a_shared_step() {

@@ -45,6 +45,8 @@ const ELECTIONS: usize = 3;
 pub(crate) struct Runner<'a> {
     pub environment: &'a Environment,
     pub scenario: Scenario,
+    /// The command of the version from which to upgrade.
+    pub earlier_version: Option<String>,
     pub checks: &'a Checks,
     pub setup: Vec<Action>,
     /// Has the literals of all the user's steps, so that runs of different steps can be compared.
@@ -576,11 +578,7 @@ impl Run<'_> {
     /// Returns the command of the earlier version, until the run upgrades it.
     fn earlier_version(&self) -> Option<&str> {
         let is_upgrade = self.trial.is_some_and(|trial| matches!(trial.perturbation.fault, Fault::Upgrade {}));
-        self.runner
-            .checks
-            .upgrade_from
-            .as_deref()
-            .filter(|_| is_upgrade && !self.cluster.interceptor.state().is_injected)
+        self.runner.earlier_version.as_deref().filter(|_| is_upgrade && !self.cluster.interceptor.state().is_injected)
     }
 
     fn kill_operator(&mut self) {
@@ -691,7 +689,8 @@ impl Run<'_> {
         let after = &state.journal.checkpoint();
         let baseline = &guide.baseline;
         let halted = guide.halted.get(&(steps.end - 1));
-        let transition = Transition { baseline, steps, before, after, deleted_child: self.deleted_child.as_ref() };
+        let (actions, deleted_child) = (&self.actions[..steps.end - 1], self.deleted_child.as_ref());
+        let transition = Transition { baseline, actions, steps, before, after, deleted_child };
         let trial = self.trial.filter(|_| state.is_injected);
         let mut judgement =
             transition.judge(trial.map(|trial| &trial.perturbation.fault), self.runner.rules.strictness);

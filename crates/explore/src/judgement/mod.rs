@@ -4,7 +4,9 @@ mod repair;
 
 use crate::checks::Strictness;
 use crate::perturbation::Fault;
+use crate::scenario::Action;
 use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom};
+use crate::{differences, inputs};
 use repair::{Repair, is_placement};
 use std::ops::Range;
 
@@ -22,6 +24,8 @@ pub(crate) struct Judgement {
 /// A part of a run, which went from `before` to `after` while it took `steps`.
 pub(crate) struct Transition<'a> {
     pub baseline: &'a Baseline,
+    /// The user's steps up to its end.
+    pub actions: &'a [Action],
     pub steps: Range<usize>,
     pub before: &'a Checkpoint,
     pub after: &'a Checkpoint,
@@ -79,7 +83,8 @@ impl Transition<'_> {
                 _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
                 Some(fault) if !fault.is_at_rest() || !self.may_follow_from(fault, &difference) => Weight::Harm,
                 _ if let Some(repair) = &repair => repair.weigh(&difference),
-                // A new version may need a migration.
+                Some(Fault::Upgrade {}) if self.keeps_earlier_default(&difference) => Weight::Hint,
+                // A new version may need other migrations. The search checks that it runs any.
                 Some(Fault::Upgrade {}) if is_job && !losses.includes(&difference) => Weight::Expected,
                 _ => Weight::Harm,
             };
@@ -106,6 +111,19 @@ impl Transition<'_> {
             || is_extra && matches!(fault, Fault::Upgrade {})
             || is_placement(difference)
             || is_inherited()
+    }
+
+    /// Returns whether a custom resource still has the defaults that it got from the earlier version. Admission does not
+    /// rewrite stored objects.
+    fn keeps_earlier_default(&self, difference: &Symptom) -> bool {
+        let Symptom::Field { object, field, .. } = difference else { return false };
+        let [old, new] = [self.before, self.after].map(|state| {
+            let resource = state.objects.iter().find(|it| it.id == *object);
+            resource.map(|it| it.fields.get(&format!(".{field}")))
+        });
+        object.builtin_kind().is_empty()
+            && old == new
+            && differences::is_default(difference, &inputs::fresh(self.actions))
     }
 
     /// Returns whether a claim is missing that the references delete too, and that they have only as a leftover.
@@ -138,6 +156,7 @@ impl Transition<'_> {
 mod tests {
     use super::*;
     use crate::perturbation::Point;
+    use crate::scenario::{Manifest, Step};
     use crate::state::{Object, Rules, Version};
     use base64::prelude::{BASE64_STANDARD, Engine};
     use serde_json::{Value, json};
@@ -173,7 +192,9 @@ mod tests {
         let [before, after] = &run(actual, 3)[..] else { panic!("{actual}") };
         let end = reference.split('>').count();
         let steps = if fault.is_at_rest() { end..end } else { end - 1..end };
-        match (Transition { baseline, steps, before, after, deleted_child: None }).judge(Some(fault), strictness) {
+        match (Transition { baseline, actions: &[], steps, before, after, deleted_child: None })
+            .judge(Some(fault), strictness)
+        {
             Judgement { symptoms, .. } if !symptoms.is_empty() => Weight::Harm,
             Judgement { doubts, .. } if !doubts.is_empty() => Weight::Doubt,
             Judgement { hints, .. } if !hints.is_empty() => Weight::Hint,
@@ -295,7 +316,8 @@ mod tests {
         let baseline = &Baseline::new(&[&reference], None);
         for (deleted, symptoms) in [(1, 0), (3, 1)] {
             let after = &state("StatefulSet:spec.replicas=2 stop", deleted);
-            let transition = Transition { baseline, steps: 1..2, before: &reference[0], after, deleted_child: None };
+            let transition =
+                Transition { baseline, actions: &[], steps: 1..2, before: &reference[0], after, deleted_child: None };
             let judgement = transition.judge(Some(&Fault::LateWatch { resource: None }), Strictness::Strict);
             assert_eq!(judgement.symptoms.len(), symptoms, "{deleted}");
         }
@@ -321,7 +343,7 @@ mod tests {
             }
             let baseline = &Baseline::new(&[&reference], None);
             let (before, after) = (&reference[0], &run(&format!("> {remaining}"), 1)[1]);
-            let transition = Transition { baseline, steps: 1..2, before, after, deleted_child: None };
+            let transition = Transition { baseline, actions: &[], steps: 1..2, before, after, deleted_child: None };
             let symptoms = transition.judge(Some(&Fault::Downtime {}), Strictness::Strict).symptoms;
             assert_eq!(symptoms.len(), expected, "{claim} {remaining} {is_deleted}");
         }
@@ -351,8 +373,14 @@ mod tests {
             let mut states = run(&format!("Deployment:{usual} > Deployment:{actual}"), 1);
             states[0].created.retain(|_| is_new);
             let (before, after) = (&states[0], &states[1]);
-            let transition =
-                Transition { baseline, steps: 2..2, before, after, deleted_child: Some(&after.objects[0].id) };
+            let transition = Transition {
+                baseline,
+                actions: &[],
+                steps: 2..2,
+                before,
+                after,
+                deleted_child: Some(&after.objects[0].id),
+            };
             assert_eq!(transition.judge(Some(&fault), Strictness::Strict).symptoms.len(), symptoms, "{usual} {actual}");
         }
     }
@@ -372,8 +400,26 @@ mod tests {
         ] {
             let baseline = &Baseline::new(&[&run(reference, 1), &run(reference, 2)], None);
             let [before, after] = &run(actual, 3)[..] else { panic!("{actual}") };
-            let transition = Transition { baseline, steps: 1..2, before, after, deleted_child: None };
+            let transition = Transition { baseline, actions: &[], steps: 1..2, before, after, deleted_child: None };
             assert_eq!(transition.judge(Some(fault), Strictness::Strict).symptoms.len(), symptoms, "{actual}");
+        }
+    }
+
+    #[test]
+    fn an_upgrade_may_leave_the_defaults_of_the_users_resource_as_they_are() {
+        let manifest = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a}, spec: {size: 2}}");
+        let actions = &[Action::new(Step::Apply("a".into()), vec![manifest])];
+        for (usual, actual, symptoms) in [
+            ("Db:spec.tier=b", "Db:spec.tier=a > Db:spec.tier=a", 0),
+            ("Db:spec.tier=b", "Db:spec.tier=a > Db:spec.tier=c", 1),
+            ("Db:spec.size=2", "Db:spec.size=1 > Db:spec.size=1", 1),
+            ("Cache:spec.tier=b", "Cache:spec.tier=a > Cache:spec.tier=a", 1),
+        ] {
+            let baseline = &Baseline::new(&[&run(&format!("> {usual}"), 1)], None);
+            let [before, after] = &run(actual, 1)[..] else { panic!("{actual}") };
+            let transition = Transition { baseline, actions, steps: 2..2, before, after, deleted_child: None };
+            let judgement = transition.judge(Some(&Fault::Upgrade {}), Strictness::Strict);
+            assert_eq!([judgement.symptoms.len(), judgement.hints.len()], [symptoms, 1 - symptoms], "{actual}");
         }
     }
 

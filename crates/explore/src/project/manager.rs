@@ -14,22 +14,27 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The places of the manager's `main` function: those of the scaffolds, the newest first, and then any command.
-const MAIN_FILES: [&str; 4] = ["cmd/main.go", "main.go", "cmd/manager/main.go", "cmd/*/main.go"];
+/// The places of the manager's `main` function: those of the scaffolds, the newest first.
+const MAIN_FILES: [&str; 3] = ["cmd/main.go", "main.go", "cmd/manager/main.go"];
 /// Makes `go list` print the source files that belong to the project.
 const OWN_FILES: &str = "{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}";
 
-/// Builds the manager in `directory`, and returns the shell command that runs it.
-pub(super) fn build(container: &mut Container, directory: &Path, deadline: &Deadline<'_>) -> Result<String, Error> {
-    let main = main_file().ok_or(Error::Expected(
+/// Builds the manager of a checkout in `directory`, and returns the shell command that runs it.
+pub(super) fn build(
+    checkout: &Path,
+    container: &mut Container,
+    directory: &Path,
+    deadline: &Deadline<'_>,
+) -> Result<String, Error> {
+    let main = main_file(checkout).ok_or(Error::Expected(
         "cmd/main.go, main.go or a single cmd/*/main.go in the project; for another layout or language, pass --operator",
     ))?;
     let source = fs::read_to_string(&main).map_err(|error| Error::input(&main, error))?;
-    let package = Path::new(".").join(main.parent().unwrap_or(&main));
+    let package = Path::new(".").join(main.parent().and_then(|it| it.strip_prefix(checkout).ok()).unwrap_or(&main));
     let go = |arguments: &[&OsStr]| {
         let mut command = Command::new("go");
         // A build that is killed cannot remove its temporary files.
-        command.args(arguments).arg(&package).env("GOTMPDIR", directory);
+        command.args(arguments).arg(&package).env("GOTMPDIR", directory).current_dir(Path::new(".").join(checkout));
         tool::output(&mut command, deadline)?.map_err(|error| Error::Setup(error.into()))
     };
     let sources = go(&["list", "-deps", "-f", OWN_FILES].map(OsStr::new))?;
@@ -40,8 +45,12 @@ pub(super) fn build(container: &mut Container, directory: &Path, deadline: &Dead
     Ok(format!("exec {}{flags}", quoted(&binary.to_string_lossy())))
 }
 
-fn main_file() -> Option<PathBuf> {
-    MAIN_FILES.iter().find_map(|text| only_manager(pattern::paths(text)))
+fn main_file(checkout: &Path) -> Option<PathBuf> {
+    let scaffolded = MAIN_FILES.iter().map(|file| checkout.join(file)).find(|file| file.is_file());
+    scaffolded.or_else(|| {
+        let commands = fs::read_dir(checkout.join("cmd")).ok()?.flatten().map(|entry| entry.path().join("main.go"));
+        only_manager(commands.filter(|file| file.is_file()).collect())
+    })
 }
 
 /// Returns the only file, or the only one that creates a manager of controller-runtime.

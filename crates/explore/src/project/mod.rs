@@ -41,10 +41,15 @@ pub(crate) struct Project {
     warnings: Vec<String>,
 }
 
+/// The shell commands of the operator's versions.
+pub(crate) struct Commands {
+    pub current: String,
+    pub earlier: Option<String>,
+}
+
 /// How the manager of a project runs.
 pub(crate) struct Launch {
-    /// The shell command.
-    pub command: String,
+    pub commands: Commands,
     /// The manager's ServiceAccount, as `NAMESPACE/NAME`.
     pub service_account: String,
     /// The environment of the manager's container.
@@ -228,10 +233,11 @@ impl Project {
         Products::new(&groups(setup.iter().flat_map(|action| &action.manifests)), own)
     }
 
-    /// Writes the files of the manager's container to `directory`. If `command` is empty, it builds the manager there.
+    /// Writes the files of the manager's container to `directory`. It builds the manager there if the current command is
+    /// empty, and the earlier version if its command is the path of a checkout.
     pub fn launch(
         &self,
-        command: &str,
+        mut commands: Commands,
         setup: &[Action],
         certificate: &Certificate,
         directory: &Path,
@@ -240,10 +246,16 @@ impl Project {
         let manifests: Vec<&Manifest> = setup.iter().flat_map(|action| &action.manifests).collect();
         let mut container = Container::new(&self.deployment, &manifests, certificate, &directory.join("container"));
         container.files.write()?;
-        let command =
-            if command.is_empty() { manager::build(&mut container, directory, deadline)? } else { command.to_owned() };
+        if commands.current.is_empty() {
+            commands.current = manager::build(Path::new(""), &mut container, directory, deadline)?;
+        }
+        if let Some(checkout) = commands.earlier.as_deref().map(Path::new).filter(|path| path.is_dir()) {
+            let directory = directory.join("earlier");
+            fs::create_dir(&directory)?;
+            commands.earlier = Some(manager::build(checkout, &mut container, &directory, deadline)?);
+        }
         Ok(Launch {
-            command,
+            commands,
             namespace: container.variables.get(WATCHED).and_then(|list| other_namespace(list)),
             service_account: container.service_account,
             variables: container.variables.into_iter().map(|(name, value)| (name, value.into())).collect(),

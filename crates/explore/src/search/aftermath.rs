@@ -3,25 +3,17 @@
 use super::Search;
 use crate::Limit;
 use crate::checks::Strictness;
-use crate::custody::{Intent, Period};
 use crate::perturbation::{Fault, Perturbation};
 use crate::recording::Recording;
-use crate::reference::{self, Reference};
-use crate::report::remedies;
+use crate::reference::Reference;
 use crate::shortcoming::{self, Shortcoming};
 use std::collections::BTreeSet;
 
 impl Search<'_> {
     /// Records the differences that a fault has caused in a run that passes, each with its first perturbation.
     pub(super) fn note_differences(&self, reference: &Reference, run: &Recording, perturbation: &Perturbation) {
-        // A fault at rest has a checkpoint of its own.
-        if let (Fault::Upgrade {}, Some(end)) = (&perturbation.fault, run.checkpoints.get(perturbation.step + 1)) {
-            let mut periods = reference::periods(run, &reference.sequence.actions[..perturbation.step]);
-            periods.push(Period { end, intent: Intent::Addition, user_commits: BTreeSet::new() });
-            let baseline = reference::guide(&reference.runs.read(), None).baseline;
-            self.note_losses(&periods, &baseline, &format!("if {perturbation}"));
-            self.note_earlier_version(reference, run, perturbation.step);
-            self.note_missing_references(run);
+        if matches!(perturbation.fault, Fault::Upgrade {}) {
+            self.note_upgrade(reference, run, perturbation);
         }
         if self.runner.rules.strictness == Strictness::Strict {
             self.note_lasting_failures(reference, run, perturbation);
@@ -66,19 +58,5 @@ impl Search<'_> {
             };
             self.doubt_once(limit, &format!("{shortcoming} if "), &perturbation.to_string());
         }
-    }
-
-    /// Records a doubt if the earlier version has got less far than the new one by the step after which it is replaced.
-    /// The upgrade is then more like an installation.
-    fn note_earlier_version(&self, reference: &Reference, upgrade: &Recording, step: usize) {
-        let runs = reference.runs.read();
-        let shortcomings = |run| Recording::until(run, step).map(|course| shortcoming::of(course, &self.runner.rules));
-        let (Some(earlier), Some(new)) = (shortcomings(upgrade), shortcomings(&runs[0])) else { return };
-        let Some(shortcoming) = earlier.difference(&new).next() else { return };
-        let remedy = match shortcoming {
-            Shortcoming::Rejected(request) => remedies(&[(*request).clone()].into(), &self.runner),
-            _ => String::new(),
-        };
-        self.doubt(Some(Limit::Incomplete), format!("the earlier version did not work: {shortcoming}{remedy}"));
     }
 }

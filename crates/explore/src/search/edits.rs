@@ -180,7 +180,7 @@ impl History<'_> {
     /// Selects the first effective edit for all faults. Each edit that creates or deletes another object than the
     /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data. So does,
     /// without its revert, each edit that writes another combination of objects, between which the operator can crash.
-    /// Every effective edit follows an upgrade.
+    /// Every effective edit precedes and follows an upgrade.
     fn sequences(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Sequence>, Error> {
         let first = tried.iter().position(|result| result.coverage == Coverage::Applied);
         let (mut covered, mut combinations) = (BTreeSet::new(), BTreeSet::new());

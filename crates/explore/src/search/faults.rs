@@ -102,6 +102,9 @@ impl Search<'_> {
             let is_extra = reference.sequence.is_extra(perturbation.last_step());
             if self.started.elapsed() >= last_start {
                 self.extras.lock().not_run += usize::from(is_extra);
+                if matches!(perturbation.fault, Fault::Upgrade {}) {
+                    self.doubt(Some(Limit::Incomplete), "not every upgrade was tested; raise --time".to_owned());
+                }
                 return Ok(());
             }
             let result = self.perturb(reference, perturbation);

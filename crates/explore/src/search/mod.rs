@@ -9,6 +9,7 @@ mod limits;
 mod probes;
 mod samples;
 mod tolerated;
+mod upgrades;
 
 use crate::checks::Strictness;
 use crate::deadline::Deadline;
@@ -16,7 +17,7 @@ use crate::evidence::{is_setback, never_ready};
 use crate::inputs;
 use crate::invariant::Invariant;
 use crate::pool::{self, Meter};
-use crate::project::{self, Project};
+use crate::project::{self, Commands, Project};
 use crate::recording::Recording;
 use crate::reference::{self, Reference, stuck_deletions};
 use crate::report::{missing_crds, unusable};
@@ -144,12 +145,13 @@ fn prepare<'a>(
     let certificate = (checks.webhooks || checks.project).then(|| Certificate::issue(&setup));
     let certificate = certificate.transpose().map_err(Error::Rig)?;
     let mut completed = scenario.clone();
-    let mut variables = Vec::new();
+    let (mut variables, mut earlier_version) = (Vec::new(), checks.upgrade_from.clone());
     if let Some(certificate) = &certificate {
         remove_ca_bundles(&mut setup);
         if let Some(project) = project {
-            let launch = project.launch(&scenario.operator, &setup, certificate, &environment.directory, &deadline)?;
-            completed.operator = launch.command;
+            let commands = Commands { current: completed.operator, earlier: earlier_version };
+            let launch = project.launch(commands, &setup, certificate, &environment.directory, &deadline)?;
+            Commands { current: completed.operator, earlier: earlier_version } = launch.commands;
             completed.service_account.get_or_insert(launch.service_account);
             variables = launch.variables;
             if let Some(namespace) = &launch.namespace {
@@ -176,6 +178,7 @@ fn prepare<'a>(
         rules: rules.with_literals(&inputs::text(&setup)).with_literals(&inputs::text(&actions)),
         environment,
         scenario: completed,
+        earlier_version,
         checks,
         setup,
         certificate,
@@ -358,8 +361,11 @@ impl Search<'_> {
         let deadline = self.share_of_time(4);
         self.references(edited, given, |sequence| {
             let is_skipped = sequence.is_extra(sequence.first_new) && self.started.elapsed() >= deadline;
-            if is_skipped {
-                self.warn(format!("`{sequence}` got no faults; raise --time"));
+            let message = || format!("`{sequence}` got no faults; raise --time");
+            match &self.checks.upgrade_from {
+                _ if !is_skipped => {}
+                Some(_) => self.doubt(Some(Limit::Incomplete), message()),
+                None => self.warn(message()),
             }
             !is_skipped
         })

@@ -680,8 +680,14 @@ mod tests {
             (&steady, 1..2, &checkpoint("-ConfigMap/b"), ""),
         ] {
             let baseline = Baseline::new(&[&[checkpoint("ConfigMap/own"), reference.clone()]], None);
-            let transition =
-                Transition { baseline: &baseline, steps, before: &steady, after: actual, deleted_child: None };
+            let transition = Transition {
+                baseline: &baseline,
+                actions: &[],
+                steps,
+                before: &steady,
+                after: actual,
+                deleted_child: None,
+            };
             let mut symptoms = transition.judge(Some(&Fault::Restart {}), Strictness::Strict).symptoms;
             symptoms.retain(Symptom::is_final);
             assert_eq!(symptoms.iter().map(Symptom::to_string).collect::<String>(), expected);

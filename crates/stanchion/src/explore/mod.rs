@@ -77,7 +77,7 @@ pub struct Args {
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     seed: u64,
 
-    /// Shell command that runs an earlier version of the operator, to upgrade from after each step
+    /// Shell command that runs an earlier version of the operator, to upgrade from after each step; in a project, also the directory of its checkout
     #[arg(long, value_name = "COMMAND")]
     upgrade_from: Option<String>,
 
