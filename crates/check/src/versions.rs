@@ -4,7 +4,7 @@ use crate::coverage::Coverage;
 use crate::finding::{Cause, Diagnostic};
 use crate::inventory::{Inventory, Tool};
 use crate::pipeline::{self, Job};
-use crate::review::Change;
+use crate::review::{self, Change};
 use crate::secrets::Secrets;
 use crate::settings::Settings;
 use crate::validate::Check;
@@ -98,12 +98,14 @@ pub fn compare(
         calls.into_iter().map(|call| call.join().unwrap_or(Err(WorkerError::Malformed))).collect()
     });
     let (mut outcome, mut merged) = (Outcome::default(), Merged::default());
-    let mut changes = None;
+    let mut changes: Option<Vec<Change>> = None;
     for (version, reply) in versions.iter().zip(replies) {
         let (failing, report) = (outcome.failing, reply?);
         outcome = report.outcome;
         outcome.failing.extend(failing);
-        changes = changes.or(report.changes);
+        if let Some(own) = report.changes {
+            review::merge_changes(changes.get_or_insert_default(), own);
+        }
         merged.add(*version, std::mem::take(&mut outcome.findings));
     }
     merged.findings.sort_by_key(|(finding, _)| finding.manifest);

@@ -100,7 +100,19 @@ pub struct Change {
     pub is_accepted: bool,
 }
 
+/// Adds the changes on another Kubernetes version, for which a chart can render other objects.
+pub(crate) fn merge_changes(known: &mut Vec<Change>, mut others: Vec<Change>) {
+    others.retain(|other| known.binary_search_by(|it| it.key().cmp(&other.key())).is_err());
+    known.append(&mut others);
+    known.sort_by(|a, b| a.key().cmp(&b.key()));
+}
+
 impl Change {
+    /// Returns its position in a report.
+    fn key(&self) -> (&str, Action, &str) {
+        (&self.cluster, self.action, &self.object)
+    }
+
     pub(crate) fn to_json(&self) -> Map {
         let field = |it: &FieldChange| map! { "field" => &*it.field, "old" => it.old.clone(), "new" => it.new.clone() };
         map! {
@@ -202,7 +214,7 @@ impl Effects<'_> {
     }
 
     fn sort(&mut self) {
-        self.changes.sort_by(|a, b| (&a.cluster, a.action, &a.object).cmp(&(&b.cluster, b.action, &b.object)));
+        self.changes.sort_by(|a, b| a.key().cmp(&b.key()));
         self.changes.dedup();
     }
 

@@ -12,10 +12,10 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 /// The clusters and the files that have nothing to do with the user's paths, by their names in a report.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Unrelated<'a> {
     sites: HashSet<&'a str>,
-    /// Those of the sites in which the change edits a root.
+    /// Those of the sites in which the change edits a root, or a link to one.
     edited_sites: HashSet<&'a str>,
     files: HashSet<&'a str>,
     /// Those of the files that the change edits, or whose root it edits elsewhere.
@@ -34,7 +34,7 @@ impl<'a> Unrelated<'a> {
         }
         let [previous, current] = revisions.map(deployers_of);
         let roots = related_roots(revisions, &[&previous[..], &current].concat(), &focus);
-        let (mut related, mut others) = (Vec::new(), Vec::new());
+        let (mut related, mut others, mut relinked) = (Vec::new(), Vec::new(), Vec::new());
         for (revision, deployers) in revisions.into_iter().zip([previous, current]) {
             // A named link can lead to other roots in the other revision.
             let is_in = |paths: &[&PathBuf], file: &Path| paths.iter().any(|named| file.starts_with(named));
@@ -42,6 +42,7 @@ impl<'a> Unrelated<'a> {
             let is_foreign = |it: &Deployer| files_of_root(it).any(|file| is_in(&focus, file) && !is_in(&own, file));
             for deployer in deployers {
                 let is_related = is_below(deployer, &roots) && (deployer.site.is_cluster || !is_foreign(deployer));
+                relinked.extend(is_foreign(deployer).then_some(deployer));
                 if is_related { related.push(deployer) } else { others.push(deployer) }
             }
         }
@@ -60,7 +61,7 @@ impl<'a> Unrelated<'a> {
 
         let mut unrelated = Unrelated {
             sites: &sites(&others) - &sites(&related),
-            edited_sites: sites(&edited),
+            edited_sites: &sites(&edited) | &sites(&relinked),
             ..Unrelated::default()
         };
         let failures = revisions[1].failures.iter().filter(|(_, deployer)| !unrelated.has_site(&deployer.site));
@@ -91,7 +92,11 @@ impl<'a> Unrelated<'a> {
     /// caused. `manifests` are the objects to which the findings refer.
     pub fn remove(&self, findings: &mut Vec<Finding>, effects: &mut Effects, manifests: &[Manifest]) {
         let is_kept = |site: &str, object: &str| {
-            !self.sites.contains(site) || self.related_files.contains(object) || effects.paths.contains(object)
+            // A root that nothing has edited can only change because of another one.
+            !self.sites.contains(site)
+                || !self.edited_sites.contains(site)
+                || self.related_files.contains(object)
+                || effects.paths.contains(object)
         };
         effects.changes.retain(|change| is_kept(&change.cluster, &change.object));
         let mut of_changes: HashMap<_, bool> = HashMap::new();

@@ -53,6 +53,24 @@ impl Sources {
         sources
     }
 
+    /// Reads the same locations in the `copy` of a previous revision of the work tree at `top`. The present schemas stand
+    /// in for those that it lacks, because Git may ignore them.
+    pub fn read_previous(&self, locations: &[PathBuf], copy: &Path, top: &Path) -> Self {
+        let mut previous = Sources::default();
+        for location in locations {
+            let moved = counterpart(location, copy, top);
+            let count = previous.manifests.len();
+            // The review reports only the present locations, and a change must be able to repair one.
+            let _ = moved.iter().try_for_each(|moved| previous.add(moved));
+            if previous.manifests.len() == count {
+                let own = self.manifests.iter().filter(|manifest| Path::new(manifest.file()).starts_with(location));
+                previous.manifests.extend(own.cloned());
+            }
+        }
+        previous.templates.extend_from_slice(&self.templates);
+        previous
+    }
+
     fn add(&mut self, location: &Path) -> Result<(), String> {
         let name = location.to_str().ok_or("the path is not UTF-8")?;
         if name.contains("://") {
@@ -83,6 +101,13 @@ impl Sources {
         self.findings.extend(unused.map(|it| Finding::in_file(Severity::Note, &it.file, 0, UNUSED_CRD)));
         count
     }
+}
+
+/// Returns a location in the copy of a work tree, if it is within that tree. It can end in a template.
+fn counterpart(location: &Path, copy: &Path, top: &Path) -> Option<PathBuf> {
+    let literal = location.ancestors().find(|path| !path.to_string_lossy().contains("{{"))?;
+    let moved = copy.join(Path::new(".").join(literal).canonicalize().ok()?.strip_prefix(top).ok()?);
+    Some(moved.iter().chain(location.strip_prefix(literal).ok()?).collect())
 }
 
 /// Returns the objects of a file. A catalog has thousands of large JSON schemas, which are not parsed.

@@ -60,7 +60,8 @@ pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> R
         current: subject(input),
         previous: previous.map(subject),
         settings: &settings,
-        sources: Sources::default(),
+        sources: Arc::default(),
+        previous_sources: Arc::default(),
         work_trees: None,
         unrelated: Unrelated::default(),
     };
@@ -106,11 +107,13 @@ impl<'a> Subject<'a> {
 }
 
 /// The files and the settings of a check.
+#[derive(Clone)]
 pub(crate) struct Check<'a> {
     current: Subject<'a>,
     previous: Option<Subject<'a>>,
     settings: &'a Settings,
-    sources: Sources,
+    sources: Arc<Sources>,
+    previous_sources: Arc<Sources>,
     /// The temporary copy with the previous revision, and the work tree that it stands for.
     work_trees: Option<(&'a Path, &'a Path)>,
     unrelated: Unrelated<'a>,
@@ -150,12 +153,18 @@ impl<'a> Check<'a> {
                 secrets,
                 files,
             };
+        let sources = Arc::new(Sources::read(&settings.schemas));
+        let work_trees = previous.and_then(|previous| previous.work_tree.as_deref()).zip(current.work_tree.as_deref());
         Check {
             current: subject(current),
             previous: previous.map(subject),
             settings,
-            sources: Sources::read(&settings.schemas),
-            work_trees: previous.and_then(|previous| previous.work_tree.as_deref()).zip(current.work_tree.as_deref()),
+            previous_sources: work_trees.map_or_else(
+                || sources.clone(),
+                |(copy, top)| sources.read_previous(&settings.schemas, copy, top).into(),
+            ),
+            sources,
+            work_trees,
             unrelated: previous.map(|previous| Unrelated::new([previous, current])).unwrap_or_default(),
         }
     }
@@ -212,11 +221,7 @@ impl<'a> Check<'a> {
         let diagnosed = self.diagnose(new, responses, change);
         let mut before = Vec::new();
         if self.previous.is_some() && settings.reviews && diagnosed.iter().any(|(found, _)| !found.is_empty()) {
-            // The deployers keep applying the previous revision to itself.
-            let unchanged: Vec<_> = (0..old_entries.len()).map(Some).collect();
-            let responses =
-                self.send(old_entries, old_entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
-            before = self.judge(old, &self.diagnose(old, responses, None), None, &[], renderings);
+            before = self.of_previous().judge_alone(old, renderings, runner)?;
         }
         let mut judged = self.judge(new, &diagnosed, change, &before, renderings);
         if let Some((previous, review)) = self.previous.zip(review) {
@@ -262,6 +267,24 @@ impl<'a> Check<'a> {
             failing,
         };
         Ok(Report::new(outcome, settings.reviews.then_some(effects.changes), || &secrets))
+    }
+
+    /// Returns this check with the schemas of the previous revision.
+    fn of_previous(&self) -> Self {
+        Check { sources: self.previous_sources.clone(), ..self.clone() }
+    }
+
+    /// Judges a revision that its deployers keep applying to itself.
+    fn judge_alone<E: Send>(
+        &self,
+        revision: Revision,
+        renderings: &Renderings,
+        runner: &Runner<E>,
+    ) -> Result<Vec<Judged>, E> {
+        let entries = revision.entries;
+        let unchanged: Vec<_> = (0..entries.len()).map(Some).collect();
+        let responses = self.send(entries, entries, &unchanged, &Pairing::default(), &Edits::default(), runner)?;
+        Ok(self.judge(revision, &self.diagnose(revision, responses, None), None, &[], renderings))
     }
 
     /// Replaces the paths in the temporary copy of the previous revision with those in the work tree.
@@ -435,9 +458,11 @@ impl<'a> Check<'a> {
         }
         let objects = self.with_schemas(revision);
         let namespaced: HashSet<_> = objects.filter_map(|crd| defined_in_scope(crd, "Namespaced")).collect();
+        let removed = change.iter().filter(|_| self.settings.reviews).flat_map(|it| it.pairing.removed(it.old));
+        let removed = Vec::from_iter(removed.map(|(_, entry)| entry));
         for (entry, (diagnostics, _)) in revision.entries.iter().zip(&mut diagnosed) {
             diagnostics.iter_mut().for_each(|diagnostic| entry.manifest.unknowns.explain(diagnostic));
-            diagnostics.extend(requests::missing_namespace(entry, &namespaced));
+            diagnostics.extend(requests::missing_namespace(entry, &namespaced, &removed));
             diagnostics.retain(|it| !(self.settings.reports_releases && it.message.ends_with(CHART_OMISSION)));
             diagnostics.extend(unserved::of_change(diagnostics));
         }

@@ -13,9 +13,11 @@ use std::collections::HashSet;
 pub(super) const NO_NAMESPACE: &str = "namespace not specified";
 
 /// Returns the error of an object that cannot be applied for lack of a namespace. `namespaced` has the custom kinds.
+/// If its scope is unknown, a namesake among the `removed` entries is a sign that it has lost its namespace.
 pub(super) fn missing_namespace(
     Entry { manifest, deployer, .. }: &Entry,
     namespaced: &HashSet<(&str, &str)>,
+    removed: &[&Entry],
 ) -> Option<Diagnostic> {
     let object = &manifest.value;
     if !deployer.requires_namespace || !object.namespace().is_empty() || deployer.ignores(object) {
@@ -30,9 +32,16 @@ pub(super) fn missing_namespace(
         }
         _ => return None,
     };
-    is_namespaced(object)
-        .unwrap_or_else(is_custom_namespaced)
-        .then(|| Diagnostic::new(Severity::Error, "metadata", format!("{NO_NAMESPACE}: {remedy}")))
+    let had_namespace = |old: &&Entry| {
+        let old = &old.manifest.value;
+        (type_of(old), old.name()) == (type_of(object), object.name()) && !old.namespace().is_empty()
+    };
+    let (severity, condition) = match is_namespaced(object).or(is_custom_namespaced().then_some(true)) {
+        Some(true) => (Severity::Error, ""),
+        None if removed.iter().any(had_namespace) => (Severity::Warning, ", unless its kind is cluster-scoped"),
+        _ => return None,
+    };
+    Some(Diagnostic::new(severity, "metadata", format!("{NO_NAMESPACE}: {remedy}{condition}")))
 }
 
 /// Returns the error of an object with only `generateName`, unless Argo CD names it or sends a create.

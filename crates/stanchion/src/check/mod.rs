@@ -213,7 +213,8 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     }
     let revisions =
         read_revisions(&mut sources, &args.previous, args.base.as_deref(), configuration.as_deref(), &mut settings);
-    let (previous, current) = match revisions {
+    // The validation reads the previous schemas from the copy.
+    let (previous, current, _copy) = match revisions {
         Ok(revisions) => revisions,
         Err(error) => return Ok(unusable(&error.to_string())),
     };
@@ -232,14 +233,14 @@ fn read_revisions(
     base: Option<&str>,
     configuration: Option<&Path>,
     settings: &mut Settings,
-) -> Result<(Option<Inventory>, Inventory), revision::Error> {
+) -> Result<(Option<Inventory>, Inventory, Option<Revision>), revision::Error> {
     let Some(base) = base else {
         let sources = Sources { require_coverage: current.require_coverage && settings.reviews, ..current.clone() };
         let prefixes = paths.iter().chain(&sources.paths).map(|path| path.join("").display().to_string());
         settings.path_prefixes = prefixes.collect();
         let previous = (!paths.is_empty()).then(|| internal::read_previous(&sources, paths));
         let inventory = internal::read_current(current, previous.as_ref());
-        return Ok((previous, inventory));
+        return Ok((previous, inventory, None));
     };
     let revision = Revision::check_out(current, base)?;
     current.work_tree = Some(revision.top.clone());
@@ -262,7 +263,7 @@ fn read_revisions(
     inventory.input.findings.extend(findings);
     // Whether the base advances is outside the change, so a pipeline can always accept it.
     settings.accepted.retain(|name| name != base);
-    Ok((Some(previous), inventory))
+    Ok((Some(previous), inventory, Some(revision)))
 }
 
 /// Returns the finding about a path that could not be compared, and takes it from the `accepted` names.

@@ -40,13 +40,21 @@ impl Snapshot {
     pub async fn take(client: &Client) -> Result<Self, ReadError> {
         let mut snapshot = Snapshot::default();
         snapshot.add(&CUSTOM_RESOURCE_DEFINITIONS, list(client, &CUSTOM_RESOURCE_DEFINITIONS, "", "").await?);
-        // Bindings select namespaces by their labels.
         let mut namespaces = snapshot.permitted(list(client, &NAMESPACES, "", "").await)?.unwrap_or_default();
-        namespaces.retain(|it| it.at(&["metadata", "labels"]).and_then(Value::as_object).is_some_and(|l| l.len() > 1));
-        snapshot.add(&NAMESPACES, namespaces);
         for kind in POLICY_KINDS {
             snapshot.add_policies(client, kind).await?;
         }
+        // Bindings select namespaces by their labels, and an expression can read any field.
+        let mut policies = snapshot
+            .objects
+            .values()
+            .flat_map(BTreeMap::values)
+            .filter(|it| POLICY_KINDS.contains(&it.str_at(&["kind"]).unwrap_or_default()));
+        if !policies.any(|policy| object::json::to_string(policy).contains("namespaceObject")) {
+            namespaces
+                .retain(|it| it.at(&["metadata", "labels"]).and_then(Value::as_object).is_some_and(|l| l.len() > 1));
+        }
+        snapshot.add(&NAMESPACES, namespaces);
         Ok(snapshot)
     }
 

@@ -307,6 +307,20 @@ fn a_saved_cluster_applies_to_the_checked_files() {
 }
 
 #[test]
+fn a_policy_that_reads_namespaces_gets_all_of_them() {
+    let (_server, cli, workspace, save) = cluster();
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: b, annotations: {frozen: 'yes'}}}\n";
+    let reader = policy("frozen", "ConfigMap")
+        .replace("object.spec.size <= int(params.data.size)", "!has(namespaceObject.metadata.annotations)")
+        .replace("{limited: 'yes'}", "{}");
+    workspace.write("cluster.yaml", &format!("{namespace}{reader}"));
+    cli.ok(&format!("app up -f {}", workspace.path("cluster.yaml").display()));
+    cli.ok(&save);
+    workspace.write("a.yaml", &widget("size: 3").replace("namespace: a", "namespace: b"));
+    workspace.expect("check --schemas saved a.yaml", 1, &["'frozen'"]);
+}
+
+#[test]
 fn saving_replaces_and_removes_only_its_own_files() {
     let (_server, cli, workspace, save) = cluster();
     cli.ok(&save);

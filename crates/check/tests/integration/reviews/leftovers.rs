@@ -84,6 +84,15 @@ fn a_crd_among_the_schemas_in_a_checked_directory_may_be_deployed() {
     }
 }
 
+#[test]
+fn a_namespace_among_the_schemas_may_be_deployed_too() {
+    let namespace = |name: &str| format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: {name}}}}}");
+    let roots =
+        ["shop", "store"].map(|name| repository(&[("a.yaml", CONFIG_MAP), ("platform/a.yaml", &namespace(name))]));
+    let with_schemas = |root: &TempDir| Sources { schemas: vec![root.path().join("platform")], ..sources(root.path()) };
+    assert_eq!(severities(&compare_sources(roots.each_ref().map(with_schemas)), "data loss"), ["warning"]);
+}
+
 fn application(name: &str, path: &str) -> String {
     APPLICATION.replace("name: shop", &format!("name: {name}")).replace("path: apps", &format!("path: {path}"))
 }

@@ -283,3 +283,16 @@ fn the_advice_about_the_name_of_a_finalizer_is_a_note() {
     let report = partial::check(&[("crd.yaml", WIDGETS), ("a.yaml", widget)]);
     assert_eq!(severities(&report, "prefer a domain-qualified"), ["warning"], "{report}");
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_resource_of_unknown_scope_may_need_the_namespace_that_it_loses() {
+    let deployer = FLUX.replace("  targetNamespace: shop\n", "");
+    let resource =
+        |metadata: &str| format!("{{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {{{metadata}}}}}");
+    for (metadata, expected) in [("name: a", &["warning"][..]), ("name: b", &[]), ("name: a, namespace: other", &[])] {
+        let files = [("flux.yaml", &*deployer), ("apps/a.yaml", &resource("name: a, namespace: shop"))];
+        let report = review(&files, &[("apps/a.yaml", &resource(metadata))]);
+        assert_eq!(severities(&report, "namespace not specified"), expected, "{metadata}");
+    }
+}

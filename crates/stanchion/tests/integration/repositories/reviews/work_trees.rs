@@ -286,6 +286,70 @@ fn the_crd_of_an_unrelated_root_yields_to_the_schemas() {
 
 #[test]
 #[ignore = "needs git"]
+fn each_revision_has_its_own_schemas() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gs.x.io},
+  spec: {group: x.io, scope: Namespaced, names: {plural: gs, kind: G}, versions: [{name: v1, served: true, storage: true,
+  schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}}]}}";
+    let schema = r#"{"properties": {"size": {"type": "integer"}}}"#;
+    for (location, file, text) in [
+        ("schemas", "schemas/a.yaml", crd),
+        ("schemas/a.yaml", "schemas/a.yaml", crd),
+        ("schemas", "schemas/g_v1.json", schema),
+        ("schemas/{{.ResourceKind}}.json", "schemas/g.json", schema),
+    ] {
+        for (ignored, expected) in [("", &["error: G a"][..]), ("schemas", &[])] {
+            let object = "{apiVersion: x.io/v1, kind: G, metadata: {name: a}, size: 5}";
+            let repository = Repository::new(&[(file, text), ("own/a.yaml", object), (".gitignore", ignored)]);
+            repository.commit();
+            repository.write(file, &text.replace("integer", "string"));
+            repository.reports(&format!("--base HEAD --schemas {location} ."), expected);
+        }
+    }
+}
+
+const DEFINITION: &str = r#"apiVersion: core.oam.dev/v1beta1
+kind: ComponentDefinition
+metadata: {name: db, namespace: vela-system}
+spec:
+  workload: {type: autodetects.core.oam.dev}
+  schematic:
+    cue:
+      template: |
+        output: {apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: name: "orders",
+          spec: {accessModes: ["ReadWriteOnce"], resources: requests: storage: "1Gi"}}
+"#;
+
+#[test]
+#[ignore = "needs git"]
+fn a_definition_deletes_the_data_of_an_application_in_another_directory() {
+    let application = "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: shop},
+  spec: {components: [{name: db, type: db}]}}";
+    let repository = Repository::new(&[("definitions/db.yaml", DEFINITION), ("apps/shop.yaml", application)]);
+    repository.commit();
+    repository.write("definitions/db.yaml", &DEFINITION.replace("orders", "sales"));
+    for arguments in ["definitions", "--schemas definitions .", "--schemas definitions apps"] {
+        repository.reports(&format!("--base HEAD {arguments}"), &["Application shop: data loss"]);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_changes_on_every_version_are_listed() {
+    let template = format!(
+        "{{{{ if semverCompare \">=1.35-0\" .Capabilities.KubeVersion.Version }}}}\n{}\n{{{{ end }}}}",
+        config_map("a")
+    );
+    let chart = ("Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}");
+    let repository = Repository::new(&[chart, ("templates/a.yaml", &template), ("templates/b.yaml", &config_map("b"))]);
+    repository.commit();
+    ["a", "b"].into_iter().for_each(|name| repository.write(&format!("templates/{name}.yaml"), ""));
+    repository.write("templates/c.yaml", &config_map("c"));
+    let changes = ["delete ConfigMap/a/a", "delete ConfigMap/a/b", "add ConfigMap/a/c"];
+    repository.review("--kubernetes-version 1.33,1.36", 0, &changes);
+}
+
+#[test]
+#[ignore = "needs git"]
 fn a_sparse_checkout_deletes_nothing() {
     let repository = Repository::new(&[("own/a.yaml", &config_map("a")), ("other/a.yaml", &claim("2Gi"))]);
     repository.commit();
