@@ -12,7 +12,9 @@ const FIELDS: [&str; 8] = ["name", "version", "repository", "condition", "tags",
 
 /// Returns the lock that a deployer sees, or null.
 pub(super) fn committed(context: &Context<'_>, chart: &Path) -> Value {
-    let file = chart.join("Chart.lock");
+    // A chart of version 1 has the second one.
+    let [current, former] = ["Chart.lock", "requirements.lock"].map(|name| chart.join(name));
+    let file = if current.is_file() { current } else { former };
     let is_left_out = Rules::of(chart).leave_out(&file);
     if !file.is_file() || is_left_out || context.work_trees.ignores(&file) { Value::Null } else { read(&file) }
 }

@@ -3,6 +3,7 @@
 mod actions;
 mod capabilities;
 mod contents;
+mod dependencies;
 mod documents;
 mod failure;
 mod flow;

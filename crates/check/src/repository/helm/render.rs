@@ -488,6 +488,7 @@ impl<'a> Rendering<'a> {
             context: self.context,
             ignore: self.release.ignore.as_ref(),
             builder: self.release.builder(),
+            is_inflated: self.release.is_kustomized && self.release.builder().is_none(),
             faults: &mut self.faults,
             build: &mut self.build,
             missing: &mut self.missing,

@@ -1,5 +1,6 @@
 //! Links a local chart and its dependencies into a temporary directory.
 
+use super::dependencies::{Builder, Dependencies, archive_version, provides};
 use super::helmignore::Rules;
 use super::{RemoteChart, lock};
 use crate::coverage::Gap;
@@ -56,8 +57,10 @@ pub(super) fn with_build_metadata(mut chart: Value, metadata: &str) -> Option<St
 pub(super) struct Stager<'a> {
     pub context: &'a Context<'a>,
     pub ignore: Option<&'a Ignore>,
-    /// Flux or Argo CD, if it builds the dependencies of the outermost chart.
+    /// Flux or Argo CD, if it deploys the outermost chart.
     pub builder: Option<Tool>,
+    /// Whether kustomize inflates that chart.
+    pub is_inflated: bool,
     /// Receives the reasons why the builder fails.
     pub faults: &'a mut Vec<String>,
     /// Receives the charts that are used.
@@ -72,7 +75,7 @@ impl Stager<'_> {
         if parents.contains(&chart) {
             return Err(io::Error::other("the chart depends on itself"));
         }
-        let builder = self.builder.filter(|_| parents.is_empty());
+        let builder = Builder::of(self.builder, !parents.is_empty());
         // A local dependency is packaged first, under its own rules.
         let rules = &if parents.is_empty() { Rules::default() } else { Rules::of(chart) };
         let (subcharts, parents) = (staged.join("charts"), [parents, &[chart]].concat());
@@ -87,52 +90,26 @@ impl Stager<'_> {
             let file = if path.is_dir() { path.join("Chart.yaml") } else { path.clone() };
             !self.ignore.is_some_and(|ignore| ignore.excludes(&file))
         });
-        let is_committed = |path: &&PathBuf| builder.is_some() && !self.context.work_trees.ignores(path);
-        let committed = Vec::from_iter(present.iter().filter(is_committed).cloned());
-        present.retain(|path| !is_lfs_pointer(path));
+        // Outside a review, the user's own chart is rendered as it is.
+        let follows_git = self.builder.is_some() || self.context.sources.reviews;
+        let is_ignored = |path: &Path| self.context.work_trees.ignores(path);
+        let is_committed = |path: &&PathBuf| !follows_git || !is_ignored(path) || is_ignored(chart);
+        let committed = &Vec::from_iter(present.iter().filter(is_committed).cloned());
+        let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
+        let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
+        let dependencies = Dependencies { builder, listed, lock: &lock::committed(self.context, chart), committed };
+        present.retain(|path| !is_lfs_pointer(path) && dependencies.uses(path));
         for path in &present {
             self.link(path, &subcharts, rules)?;
         }
-        let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
-        let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
-        let lock = lock::committed(self.context, chart);
-        let is_built = |dependency: &Value| builder.is_some_and(|tool| builds(tool, dependency, listed, &committed));
-        if builder == Some(Tool::Argo) && listed.iter().any(is_built) && lock::is_out_of_sync(&lock, &metadata) {
-            self.faults.push("Chart.lock is out of sync with Chart.yaml; run `helm dependency update`".to_owned());
+        let unavailable = self.build_dependencies(chart, &dependencies, &present, &subcharts, &parents)?;
+        if dependencies.has_stale_lock(&metadata) {
+            self.faults.insert(0, "Chart.lock is out of sync with Chart.yaml; run `helm dependency update`".to_owned());
         }
-        let mut kept = Vec::new();
-        for dependency in listed {
-            let name = text(dependency, &["name"]);
-            let copies: Vec<_> = present.iter().filter(|path| provides(path, name)).collect();
-            let is_local = text(dependency, &["repository"]).starts_with("file://");
-            let is_built = is_built(dependency);
-            // Flux takes the locked version, even if `Chart.yaml` no longer allows it.
-            let version = locked_version(&lock, dependency, builder == Some(Tool::Flux));
-            if is_built {
-                self.faults.extend(self.local_fault(chart, dependency, version));
-            }
-            let is_stale = |path: &&PathBuf| match committed.contains(path) {
-                true => is_built && (is_local && path.is_file() || is_outdated(path, dependency)),
-                false => is_outdated(path, dependency) || is_local && self.context.work_trees.ignores(path),
-            };
-            if let Some(copy) = copies.first().filter(|_| copies.iter().all(is_stale)) {
-                if self.add(chart, dependency, version, &subcharts, &parents)? {
-                    let links = copies.iter().map(|path| subcharts.join(files::name(path)));
-                    links.filter(|link| link.exists()).try_for_each(std::fs::remove_file)?;
-                } else {
-                    let message = "not checked: the version that Chart.yaml names; this archive was rendered instead";
-                    self.build.gap(
-                        Gap::ChartNotCached,
-                        Finding::in_file(Severity::Note, &self.context.names.of(copy), 0, message),
-                    );
-                }
-            }
-            if !copies.is_empty() || self.add(chart, dependency, version, &subcharts, &parents)? {
-                kept.push(dependency.clone());
-            } else {
-                self.missing.push(name.to_owned());
-            }
-        }
+        let mut kept = Vec::from_iter(listed.iter().filter(|it| !dependencies.is_left_out(it)).cloned());
+        self.report_absent(chart, &dependencies, parents.len() == 1);
+        kept.retain(|dependency| !unavailable.iter().any(|name| name == text(dependency, &["name"])));
+        self.missing.extend(unavailable);
         // Rewriting can change a version such as 1.10, so an unchanged file is copied.
         if kept.len() == listed.len() && requirements.is_null() {
             // If this file exists, it is empty or malformed, and Helm decides which.
@@ -145,18 +122,98 @@ impl Stager<'_> {
         std::fs::write(staged.join("Chart.yaml"), yaml::to_string_unfolded(&metadata))
     }
 
+    /// Adds the requested dependencies that are missing or stale among the `present` entries of `charts/`. Returns the
+    /// names of those that are not available.
+    fn build_dependencies(
+        &mut self,
+        chart: &Path,
+        dependencies: &Dependencies<'_>,
+        present: &[PathBuf],
+        subcharts: &Path,
+        parents: &[&Path],
+    ) -> io::Result<Vec<String>> {
+        let Dependencies { builder, lock, committed, .. } = *dependencies;
+        let mut unavailable = Vec::new();
+        for dependency in dependencies.requested().iter().filter(|it| !dependencies.is_left_out(it)) {
+            let name = text(dependency, &["name"]);
+            let copies: Vec<_> = present.iter().filter(|path| provides(path, name)).collect();
+            let is_local = text(dependency, &["repository"]).starts_with("file://");
+            let is_built = dependencies.is_built(dependency);
+            let version = locked_version(lock, dependency);
+            if is_built {
+                self.faults.extend(self.local_fault(chart, dependency, version));
+            }
+            let is_stale = |path: &&PathBuf| match builder != Builder::User && committed.contains(path) {
+                true => is_built && (is_local && path.is_file() || is_outdated(path, dependency)),
+                false => is_outdated(path, dependency) || is_local && self.context.work_trees.ignores(path),
+            };
+            if let Some(copy) = copies.first().filter(|_| copies.iter().all(is_stale)) {
+                if self.add(chart, dependency, version, subcharts, parents)? {
+                    let links = copies.iter().map(|path| subcharts.join(files::name(path)));
+                    links.filter(|link| link.exists()).try_for_each(std::fs::remove_file)?;
+                } else {
+                    let message = "not checked: the version that Chart.yaml names; this archive was rendered instead";
+                    self.build.gap(
+                        Gap::ChartNotCached,
+                        Finding::in_file(Severity::Note, &self.context.names.of(copy), 0, message),
+                    );
+                }
+            }
+            if copies.is_empty() && !self.add(chart, dependency, version, subcharts, parents)? {
+                unavailable.push(name.to_owned());
+            }
+        }
+        Ok(unavailable)
+    }
+
+    /// Reports the listed dependencies that the tool which installs a chart does not get.
+    fn report_absent(&mut self, chart: &Path, dependencies: &Dependencies<'_>, is_outermost: bool) {
+        let severity = if self.context.follows_all() { Severity::Warning } else { Severity::Note };
+        for dependency in dependencies.listed {
+            let cause = match dependencies.builder {
+                Builder::User if self.is_inflated && is_outermost && !dependencies.is_committed(dependency) => {
+                    "kustomize builds no dependency, and fails without it; commit it in charts/"
+                }
+                _ if !dependencies.is_left_out(dependency) => continue,
+                Builder::Flux => "Flux does not look for it; run `helm dependency update`, and commit the result",
+                _ => "the deployer does not build the dependencies of a dependency; commit it in charts/",
+            };
+            let message = format!("the dependency {} is not installed: {cause}", text(dependency, &["name"]));
+            let file = self.context.names.of(&chart.join("Chart.yaml"));
+            self.build.findings.push(Finding::in_file(severity, &file, 0, message));
+        }
+    }
+
     /// Links a file or a directory into `parent`, without the files that the source or the `rules` leave out.
     fn link(&self, path: &Path, parent: &Path, rules: &Rules) -> io::Result<()> {
         let link = parent.join(path.file_name().unwrap_or_default());
         match self.ignore {
             _ if rules.leave_out(path) => Ok(()),
-            _ if (self.ignore.is_some() || !rules.is_empty()) && path.is_dir() && !path.is_symlink() => {
+            _ if self.is_nested_download(path) => Ok(()),
+            _ if (self.ignore.is_some() || !rules.is_empty() || has_subcharts(path))
+                && path.is_dir()
+                && !path.is_symlink() =>
+            {
                 std::fs::create_dir(&link)?;
                 children(path)?.iter().try_for_each(|child| self.link(child, &link, rules))
             }
             Some(ignore) if ignore.excludes(path) => Ok(()),
             _ => symlink(path, link),
         }
+    }
+
+    /// Returns whether a path is an archive in a subchart that only this work tree has, and that no deployer builds.
+    fn is_nested_download(&self, path: &Path) -> bool {
+        let is_subchart = |chart: &Path| {
+            chart.parent().is_some_and(|it| it.with_file_name("Chart.yaml").is_file() && files::name(it) == "charts")
+        };
+        let trees = &self.context.work_trees;
+        self.builder.is_some()
+            && files::has_extension(path, &["tgz"])
+            && path
+                .ancestors()
+                .nth(2)
+                .is_some_and(|chart| is_subchart(chart) && trees.ignores(path) && !trees.ignores(chart))
     }
 
     /// Returns why a dependency cannot be built from its `file://` directory.
@@ -212,36 +269,21 @@ impl Stager<'_> {
     }
 }
 
-/// Returns whether a deployer builds one of the `listed` dependencies, given the `committed` entries of `charts/`. It
-/// ignores their versions. Flux builds the missing ones, and Argo CD builds all of them if any is missing.
-fn builds(tool: Tool, dependency: &Value, listed: &[Value], committed: &[PathBuf]) -> bool {
-    let is_missing = |wanted: &Value| !committed.iter().any(|path| provides(path, text(wanted, &["name"])));
-    if tool == Tool::Flux { is_missing(dependency) } else { listed.iter().any(is_missing) }
-}
-
-/// Returns the version of a dependency in a lock. Unless the lock `prevails`, it must be in the dependency's range.
-fn locked_version<'l>(lock: &'l Value, dependency: &Value, prevails: bool) -> Option<&'l str> {
+/// Returns the version of a dependency in a lock, if that is in the dependency's range.
+fn locked_version<'l>(lock: &'l Value, dependency: &Value) -> Option<&'l str> {
     let entries = list(lock, &["dependencies"]).iter().filter(|entry| entry.get("name") == dependency.get("name"));
     let versions = Vec::from_iter(entries.filter_map(|entry| given(entry, &["version"])));
-    let in_range = template::internal::highest_in_range(&versions, &scalar(dependency, &["version"]));
-    in_range.or(versions.first().copied().filter(|_| prevails))
+    template::internal::highest_in_range(&versions, &scalar(dependency, &["version"]))
+}
+
+/// Returns whether a path is a `charts` directory, or a chart with one.
+fn has_subcharts(path: &Path) -> bool {
+    files::name(path) == "charts" || path.join("charts").is_dir()
 }
 
 /// Returns whether a file only stands for content that Git LFS has not fetched.
 fn is_lfs_pointer(path: &Path) -> bool {
     std::fs::read(path).is_ok_and(|content| content.starts_with(b"version https://git-lfs."))
-}
-
-/// Returns whether an entry of `charts/` is the chart of this name.
-fn provides(path: &Path, name: &str) -> bool {
-    archive_version(path, name).is_some()
-        || files::name(path) == name
-        || text(&read(&path.join("Chart.yaml")), &["name"]) == name
-}
-
-fn archive_version<'p>(path: &'p Path, name: &str) -> Option<&'p str> {
-    let version = files::name(path).strip_prefix(name)?.strip_prefix('-')?.strip_suffix(".tgz")?;
-    version.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()).then_some(version)
 }
 
 /// Returns whether an archive is left from another version of a dependency.

@@ -20,10 +20,30 @@ fn umbrella(deployer: &str, range: &str) -> TempDir {
 /// Like [`umbrella`], with the lock and the archive that Helm writes.
 fn vendored(deployer: &str, range: &str) -> TempDir {
     let root = umbrella(deployer, range);
-    let mut helm = Command::new("helm");
-    helm.args(["dependency", "update", "--skip-refresh"]).arg(root.path().join("chart"));
-    assert!(helm.output().unwrap().status.success());
+    update_dependencies(&root, "chart");
     root
+}
+
+fn update_dependencies(root: &TempDir, chart: &str) {
+    let mut helm = Command::new("helm");
+    helm.args(["dependency", "update", "--skip-refresh"]).arg(root.path().join(chart));
+    assert!(helm.output().unwrap().status.success());
+}
+
+fn ignore_downloads(root: &TempDir) {
+    std::fs::write(root.path().join(".gitignore"), "*.tgz\nChart.lock").unwrap();
+    assert!(Command::new("git").args(["init", "--quiet"]).current_dir(root).status().unwrap().success());
+}
+
+/// Returns a `Chart.yaml` with a dependency on each of some directories.
+fn depending(name: &str, paths: &[&str]) -> String {
+    let entry = |path: &&str| {
+        format!("{{name: {}, version: 1.0.0, repository: 'file://{path}'}}", path.trim_start_matches("../"))
+    };
+    format!(
+        "{{apiVersion: v2, name: {name}, version: 1.0.0, dependencies: [{}]}}",
+        Vec::from_iter(paths.iter().map(entry)).join(", ")
+    )
 }
 
 fn edit(root: &TempDir, file: &str, old: &str, new: &str) {
@@ -103,5 +123,81 @@ fn a_local_dependency_is_packaged_without_the_files_that_it_ignores() {
         assert!(helm(&["dependency", "update", "--skip-refresh"]).status.success());
         let has_claim = String::from_utf8(helm(&["template"]).stdout).unwrap().contains("PersistentVolumeClaim");
         expect(&report, r#""action":"delete""#, !has_claim);
+    }
+}
+
+/// Returns a repository with the charts `db`, which has a claim, and `api`, of which only `chart` is deployed.
+fn charts(deployer: &str, dependencies: &[&str], more: &Files) -> TempDir {
+    let files = [
+        ("shop.yaml", &*deployer.replace("path: apps", "path: chart")),
+        (CHART.0, &depending("shop", dependencies)),
+        (TEMPLATE, CONFIG_MAP),
+        ("api/Chart.yaml", &depending("api", &[])),
+        ("db/Chart.yaml", DATABASE),
+        ("db/templates/a.yaml", CLAIM),
+    ];
+    repository(&[&files[..], more].concat())
+}
+
+const LOSS: &str = "data loss in the cluster";
+
+#[test]
+#[ignore = "needs helm"]
+fn no_deployer_builds_the_dependencies_of_a_dependency() {
+    let nested = depending("api", &["../db"]);
+    for (has_archive, is_ignored, is_lost) in [(false, false, true), (true, true, true), (true, false, false)] {
+        let new = charts(APPLICATION, &["../api"], &[("api/Chart.yaml", &nested)]);
+        has_archive.then(|| update_dependencies(&new, "api"));
+        is_ignored.then(|| ignore_downloads(&new));
+        let report = compare(charts(APPLICATION, &["../db"], &[]).path(), new.path());
+        expect(&report, LOSS, is_lost);
+        expect(&report, "the dependency db is not installed", is_lost);
+    }
+    let new = charts(APPLICATION, &[], &[("chart/charts/api/Chart.yaml", &depending("api", &["../../../db"]))]);
+    update_dependencies(&new, "chart/charts/api");
+    ignore_downloads(&new);
+    expect(&compare(charts(APPLICATION, &["../db"], &[]).path(), new.path()), LOSS, true);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_unlisted_archive_is_installed_only_if_git_has_it_and_no_build_deletes_it() {
+    for (deployer, dependencies, is_ignored, is_lost) in [
+        (APPLICATION, &[][..], true, true),
+        (RELEASE, &[], true, true),
+        ("", &[], true, true),
+        (APPLICATION, &[], false, false),
+        (APPLICATION, &["../api"], false, true),
+        (RELEASE, &["../api"], false, false),
+    ] {
+        let new = charts(deployer, &["../db"], &[]);
+        update_dependencies(&new, "chart");
+        std::fs::remove_file(new.path().join("chart/Chart.lock")).unwrap();
+        std::fs::write(new.path().join(CHART.0), depending("shop", dependencies)).unwrap();
+        is_ignored.then(|| ignore_downloads(&new));
+        expect(&compare(charts(deployer, &["../db"], &[]).path(), new.path()), "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn flux_installs_the_dependencies_in_the_lock() {
+    for (listed, locked, is_lost) in [("../db", "../api", true), ("../api", "../db", false)] {
+        let lock = depending("shop", &[locked]).replace("apiVersion: v2, name: shop, version: 1.0.0", "digest: none");
+        let new = charts(RELEASE, &[listed], &[("chart/Chart.lock", &lock)]);
+        let report = compare(charts(RELEASE, &["../db"], &[]).path(), new.path());
+        expect(&report, "data loss", is_lost);
+        assert_eq!(severities(&report, "Flux does not look for it"), ["warning"], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn kustomize_needs_a_committed_copy_of_each_dependency() {
+    let kustomization = ("apps/kustomization.yaml", "{helmGlobals: {chartHome: ..}, helmCharts: [{name: chart}]}");
+    for (has_archive, expected) in [(false, &["warning"][..]), (true, &[])] {
+        let [old, new] = [&[][..], &["../db"]].map(|dependencies| charts("", dependencies, &[kustomization]));
+        has_archive.then(|| update_dependencies(&new, "chart"));
+        assert_eq!(severities(&compare(old.path(), new.path()), "kustomize builds no dependency"), expected);
     }
 }
