@@ -126,7 +126,8 @@ def reconcile(database: Json) -> None:
     for schema in [bug.removeprefix("schema-") for bug in BUGS if bug.startswith("schema-")]:
         is_upgraded = uid not in addresses
         selector = {"absent": "label"} if is_upgraded and "unschedulable-upgrade" in BUGS else {}
-        migration = {"restartPolicy": "Never", "containers": [{"name": "db", "image": "migrate"}], "nodeSelector": selector}
+        image = f"migrate:{1 if 'repeats-first' in BUGS else schema}"
+        migration = {"restartPolicy": "Never", "containers": [{"name": "db", "image": image}], "nodeSelector": selector}
         if not (is_upgraded and "skips-upgrade" in BUGS) and not find(f"{JOBS}/{name}-{schema}"):
             send("POST", JOBS, {"metadata": metadata | {"name": f"{name}-{schema}"}, "spec": {"template": {"spec": migration}}})
     if "labels" in BUGS and ("labels-once" not in BUGS or uid in addresses):

@@ -1011,6 +1011,20 @@ def test_a_webhook_that_only_derived_steps_call_must_answer(work: Path) -> None:
     expect(result.stderr, "a call of the webhook a.example.com has failed")
 
 
+def test_the_work_of_a_webhook_on_the_pods_of_a_workload_is_unverified(work: Path) -> None:
+    flags = optional_webhook(work, {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["CREATE"]})
+    pod = {"metadata": {"labels": {"by": "webhook"}}, "spec": {"containers": [{"name": "web", "image": "web"}]}}
+    spec = {"selector": {"matchLabels": {"by": "webhook"}}, "template": pod}
+    workload = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "web"}, "spec": spec}
+    (work / "label").write_text("webhook")
+    for code, manifest in [(2, workload), (0, {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": pod["spec"]})]:
+        (work / "web.json").write_text(json.dumps(manifest))
+        scenario = {"operator": "./settings.py", "steps": ["small.yaml", f"{work}/web.json"]}
+        (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+        result = explore(work, code, f"--replay={work}/replay", *flags, LABEL_FILE=f"{work}/label")
+        assert ("a.example.com can change the Pods of a workload" in result.stderr) == bool(code), result
+
+
 def test_an_upgrade_needs_an_earlier_version_that_works(work: Path) -> None:
     replay = {"stanchionReplay": 2, "scenario": {"operator": "./settings.py tidies", "steps": ["small.yaml"]}}
     replay |= {"checks": {"upgradeFrom": "./settings.py"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
@@ -1025,8 +1039,8 @@ def test_a_migration_has_to_run_after_an_upgrade(work: Path) -> None:
     replay = {"stanchionReplay": 2, "scenario": {"operator": "./credentials.py schema-2", "steps": ["small.yaml"]}}
     replay |= {"checks": {"upgradeFrom": "./credentials.py schema-1"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
     (work / "replay").write_text(json.dumps(replay))
-    explore(work, 0, f"--replay={work}/replay")
-    for bug, cause in [("skips-upgrade", "may have omitted a migration"), ("unschedulable-upgrade", "without a ready Pod after an upgrade")]:
+    expect(explore(work, 0, f"--replay={work}/replay").stdout, "an upgrade runs Job default/db-2")
+    for bug, cause in [("skips-upgrade", "omitted a migration"), ("repeats-first", "repeats a Job"), ("unschedulable-upgrade", "without a ready Pod")]:
         expect(explore(work, 2, f"--replay={work}/replay", f"--operator=./credentials.py schema-2 {bug}").stderr, cause, "Job default/db-2")
 
 
@@ -1281,6 +1295,14 @@ def test_a_conversion_must_not_fail_on_a_generated_edit(work: Path) -> None:
     (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 1}}")
     arguments = ["--operator=./versions.py fails-on-debug ignores-spec", "--setup=versions.yaml", "--webhooks", "--edits=9", f"{work}/db.yaml"]
     expect(explore(work, 2, *arguments).stderr, "a webhook fails on", "spec.debug=true", "unknown setting")
+
+
+def test_a_conversion_must_work_although_the_steps_use_the_stored_version(work: Path) -> None:
+    (work / "db.yaml").write_text("{apiVersion: example.com/v1, kind: Database, metadata: {name: db}, spec: {replicas: 1, debug: true}}")
+    scenario = {"operator": "./versions.py fails-on-debug", "steps": [f"{work}/db.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+    result = explore(work, 2, f"--replay={work}/replay", "--setup=versions.yaml", "--webhooks")
+    expect(result.stderr, "fails when a client lists /apis/example.com/v2/databases")
 
 
 def test_a_webhook_must_not_fail_on_a_derived_deletion(work: Path) -> None:

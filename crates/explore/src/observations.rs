@@ -19,6 +19,8 @@ pub(crate) struct Observations {
     pub failures: BTreeMap<String, String>,
     /// The kinds of the derived objects that the operator creates or changes.
     pub uncompared: BTreeMap<String, String>,
+    /// The webhooks that may change derived Pods.
+    pub pod_webhooks: BTreeMap<String, String>,
 }
 
 impl Observations {
@@ -27,6 +29,9 @@ impl Observations {
         let has_guess = |steps: &[Action]| steps.iter().flat_map(|it| &it.edits).any(|it| it.is_guess(generate::WORD));
         if let Some(cause) = run.unserved_webhooks.as_ref().filter(|_| !has_guess(actions)) {
             note(&mut self.unserved, cause.to_string(), Sequence::describe(actions));
+        }
+        if let Some(name) = &run.pod_webhook {
+            note(&mut self.pod_webhooks, name.clone(), Sequence::describe(actions));
         }
         for (action, activity) in actions.iter().zip(run.activities.iter().skip(1)) {
             for field in &activity.lost_fields {

@@ -28,6 +28,8 @@ pub(crate) struct Recording {
     pub is_injected: bool,
     /// Why the webhooks of an undisturbed run were not served. Those that ignore failures hide that.
     pub unserved_webhooks: Option<Unserved>,
+    /// A webhook that may have changed the Pods of a workload, which no state shows.
+    pub pod_webhook: Option<String>,
     pub secrets: Redactor,
     pub symptoms: Vec<Symptom>,
     /// The rejected requests of the operator that it never made up for.

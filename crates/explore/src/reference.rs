@@ -270,6 +270,11 @@ pub(crate) fn with_past_jobs(run: &Recording, step: usize, is_wanted: impl Fn(&O
     state
 }
 
+/// Returns the fields that decide what a Job does.
+pub(crate) fn job_spec(job: &Object) -> impl Iterator<Item = (&String, &serde_json::Value)> {
+    job.fields.iter().filter(|(path, _)| is_within(path, PAST_JOB))
+}
+
 /// Returns whether [`with_past_jobs`] has added an object.
 pub(crate) fn is_past_job(object: &Object) -> bool {
     object.id.builtin_kind() == "Job" && object.fields.keys().all(|path| is_within(path, PAST_JOB))

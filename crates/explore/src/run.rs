@@ -200,12 +200,12 @@ impl Runner<'_> {
                 outcome = run.execute(hold, screening) => outcome,
                 reason = self.end() => return Err(reason),
             };
-            let unserved_webhooks = match &run.endpoint {
-                Some(endpoint) if trial.is_none() && outcome.is_ok() => {
-                    endpoint.unserved(&run.webhook_calls, &run.cluster.client).await.map_err(Error::Rig)?
-                }
-                _ => None,
-            };
+            let (mut unserved_webhooks, mut pod_webhook) = (None, None);
+            if let Some(endpoint) = run.endpoint.as_ref().filter(|_| trial.is_none() && outcome.is_ok()) {
+                let client = &run.cluster.client;
+                unserved_webhooks = endpoint.unserved(&run.webhook_calls, client).await.map_err(Error::Rig)?;
+                pod_webhook = endpoint.called_pod_webhook(client).await.map_err(Error::Rig)?;
+            }
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
                 Ok(()) => (Vec::new(), state.is_injected),
@@ -236,6 +236,7 @@ impl Runner<'_> {
                 longest_pause: run.clock.longest_pause,
                 is_injected,
                 unserved_webhooks,
+                pod_webhook: pod_webhook.filter(|_| state.journal.has_derived_pods()),
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
                 tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,

@@ -236,6 +236,11 @@ impl Journal {
         self.objects.values().filter(|object| !object.is_derived)
     }
 
+    /// Returns whether a workload or a Job has created a Pod.
+    pub fn has_derived_pods(&self) -> bool {
+        !self.new_pods.is_empty()
+    }
+
     /// Returns whether a namespace is being deleted, or is gone.
     pub fn is_namespace_deleted(&self, name: &str) -> bool {
         let is_namespace = |id: &Id| id.builtin_kind() == "Namespace" && id.name == name;

@@ -1,13 +1,16 @@
 //! Routes the Services of the setup's webhooks to the operator of a run, which gets a port and a certificate.
 
+use crate::edit::to_json;
 use crate::error::Cause;
 use crate::scenario::{Action, Manifest};
+use crate::state::{items, text};
 use apiserver::internal::{Destination, Route, Routing};
 use bytes::Bytes;
 use client::Client;
 use futures_util::TryStreamExt;
 use object::Value;
-use std::collections::BTreeMap;
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -20,6 +23,10 @@ const CERTIFICATES: &str = "k8s-webhook-server/serving-certs";
 /// A serving certificate for the Services that the webhooks of a setup name.
 pub(crate) struct Certificate {
     services: Vec<Route>,
+    /// The names of the mutating webhooks among them that Pods can reach.
+    pod_webhooks: BTreeSet<String>,
+    /// The path of each served version of the resources that they convert.
+    converted: Vec<String>,
     pem: String,
     key: String,
 }
@@ -48,6 +55,8 @@ pub(crate) enum Unserved {
     NoListener,
     /// A call of the webhook with this name has failed.
     Failing(String),
+    /// The list at this path has failed.
+    Conversion(String),
 }
 
 impl fmt::Display for Unserved {
@@ -56,6 +65,7 @@ impl fmt::Display for Unserved {
             Unserved::NoListener => {
                 f.write_str("the operator does not listen at STANCHION_WEBHOOK_PORT, so its webhooks were not tested")
             }
+            Unserved::Conversion(path) => write!(f, "the conversion webhook fails when a client lists {path}"),
             Unserved::Failing(name) => {
                 write!(
                     f,
@@ -115,7 +125,10 @@ impl Certificate {
         let names = services.iter().map(Route::host_name).chain([Ipv4Addr::LOCALHOST.to_string()]);
         let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = rcgen::CertificateParams::new(names.collect::<Vec<_>>())?.self_signed(&key)?;
-        Ok(Certificate { services, pem: certificate.pem(), key: key.serialize_pem() })
+        let manifests = || setup.iter().flat_map(|action| &action.manifests);
+        let pod_webhooks = manifests().flat_map(pod_webhooks).collect();
+        let converted = manifests().flat_map(converted_paths).collect();
+        Ok(Certificate { services, pod_webhooks, converted, pem: certificate.pem(), key: key.serialize_pem() })
     }
 
     /// Returns whether any webhook names a Service.
@@ -165,7 +178,22 @@ impl<'a> Endpoint<'a> {
         if !calls.has_listener {
             return Ok(Some(Unserved::NoListener));
         }
+        // The steps may use only the stored version.
+        for path in &self.certificate.converted {
+            if client.forward(http::Request::get(path).body(Bytes::new())?).await?.status().is_server_error() {
+                return Ok(Some(Unserved::Conversion(path.clone())));
+            }
+        }
         Ok(calls.failing(earlier).map(|name| Unserved::Failing(name.to_owned())))
+    }
+
+    /// Returns a mutating webhook for Pods that the server has called.
+    pub async fn called_pod_webhook(&self, client: &Client) -> Result<Option<String>, Cause> {
+        let names = &self.certificate.pod_webhooks;
+        if names.is_empty() {
+            return Ok(None);
+        }
+        Ok(Calls::read(client, self).await?.counts.into_keys().find(|name| names.contains(name)))
     }
 
     /// Returns the server's routes to this endpoint. They still work after the operator has injected a CA of its own.
@@ -183,6 +211,25 @@ pub(crate) fn remove_ca_bundles(setup: &mut [Action]) {
     for config in configs.filter(|config| config.get("service").is_some()) {
         config.remove_at(&["caBundle"]);
     }
+}
+
+/// Returns the names of the webhooks in a manifest that name a Service, and that can change Pods.
+fn pod_webhooks(manifest: &Manifest) -> Vec<String> {
+    let has = |rule: &Json, key: &str, wanted: &[&str]| items(&rule[key]).iter().any(|it| wanted.contains(&text(it)));
+    let has_pods = |rule: &Json| has(rule, "apiGroups", &["", "*"]) && has(rule, "resources", &["pods", "*", "*/*"]);
+    let is_mutating = manifest.id.builtin_kind() == "MutatingWebhookConfiguration";
+    let configuration = if is_mutating { to_json(&manifest.object) } else { Json::Null };
+    let routed = items(&configuration["webhooks"]).iter().filter(|it| it["clientConfig"]["service"].is_object());
+    routed.filter(|it| items(&it["rules"]).iter().any(has_pods)).map(|it| text(&it["name"]).to_owned()).collect()
+}
+
+/// Returns the paths of the served versions of a CRD, if its conversion webhook names a Service.
+fn converted_paths(manifest: &Manifest) -> Vec<String> {
+    let service = manifest.object.at(&["spec", "conversion", "webhook", "clientConfig", "service"]);
+    let crd = service.map(|_| to_json(&manifest.object)).unwrap_or_default();
+    let (group, plural) = (text(&crd["spec"]["group"]), text(&crd["spec"]["names"]["plural"]));
+    let served = items(&crd["spec"]["versions"]).iter().filter(|version| version["served"] == true);
+    served.map(|version| format!("/apis/{group}/{}/{plural}", text(&version["name"]))).collect()
 }
 
 fn client_configs(manifest: &mut Manifest) -> Vec<&mut Value> {

@@ -255,6 +255,13 @@ impl Search<'_> {
             );
             self.doubt(Some(Limit::Unverified), message);
         }
+        for (name, steps) in &observations.pod_webhooks {
+            let message = format!(
+                "in `{steps}`, the webhook {name} can change the Pods of a workload, and those are not compared; \
+                check them with an invariant for Pods"
+            );
+            self.doubt(Some(Limit::Unverified), message);
+        }
         for (field, step) in &observations.lost_fields {
             let remedy = match field.loser {
                 Loser::Admission => None,

@@ -7,10 +7,11 @@ use crate::recording::Recording;
 use crate::reference::{self, Reference};
 use crate::report::remedies;
 use crate::shortcoming::{self, Shortcoming};
-use crate::state::{Baseline, Id, Symptom};
+use crate::state::{Baseline, Checkpoint, Id, Object, Symptom};
 use crate::{Limit, differences, workloads};
 use std::collections::BTreeSet;
 use std::slice;
+use std::sync::Arc;
 
 impl Search<'_> {
     /// Applies the checks of an undisturbed run to the work that only an upgrade causes.
@@ -34,6 +35,16 @@ impl Search<'_> {
             let start = format!("the new version may have omitted a migration: unlike without an upgrade, {job} if ");
             self.doubt_once(Limit::Unverified, &start, &upgrade.to_string());
         }
+        let earlier = Vec::from_iter(run.checkpoints[..=upgrade.step].iter().flat_map(jobs));
+        for job in jobs(end) {
+            let name = job.stable_id();
+            if earlier.iter().any(|old| reference::job_spec(old).eq(reference::job_spec(job))) {
+                let start = format!("this may be harmful: {name} repeats a Job of the earlier version if ");
+                self.doubt_once(Limit::Unverified, &start, &upgrade.to_string());
+            } else {
+                self.outcome.lock().hints.insert(format!("an upgrade runs {name}, whose effect is not checked"));
+            }
+        }
     }
 
     /// Records a doubt if the earlier version has got less far than the new one by the step after which it is replaced.
@@ -48,6 +59,11 @@ impl Search<'_> {
         };
         self.doubt(Some(Limit::Incomplete), format!("the earlier version did not work: {shortcoming}{remedy}"));
     }
+}
+
+/// Returns the Jobs that were created since the previous checkpoint.
+fn jobs(state: &Checkpoint) -> impl Iterator<Item = &Object> {
+    state.created.iter().map(Arc::as_ref).filter(|object| object.id.builtin_kind() == "Job")
 }
 
 /// Returns the Jobs that the new version runs by itself, but not after an upgrade in `step`. Deleted ones count too.
