@@ -185,7 +185,12 @@ fn of_previous<'a>(
         let reason = "Flux ignores the edit of its chart until the version changes; raise it, or set reconcileStrategy: Revision";
         return Some((Severity::Warning, reason.to_owned()));
     }
-    old.is_repointed_by(new).then(|| affecting("the URL, the revision or the files of its source", may_delete))
+    if old.is_repointed_by(new) {
+        return Some(affecting("the URL, the revision or the files of its source", may_delete));
+    }
+    // The pairing takes both for one cluster, so that it hides no deletion.
+    let is_respelled = names[0].is_empty() != names[1].is_empty() && old.site != new.site;
+    is_respelled.then(|| affecting("its destination, whose name and server are assumed to denote one cluster", false))
 }
 
 /// Returns whether a removed deployer may do more with the new files than prune the objects that its build lacks.

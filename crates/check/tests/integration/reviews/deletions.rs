@@ -11,7 +11,9 @@ fn another_spelling_of_a_destination_does_not_hide_pruning() {
         expect(&report, "data loss", true);
         // In a cluster that it leaves, it prunes only if it sees the new files before its new destination.
         expect(&report, "keeps running", !is_same);
-        expect(&review(&files, &[("shop.yaml", &moved)]), "data loss", false);
+        let report = review(&files, &[("shop.yaml", &moved)]);
+        expect(&report, "data loss", false);
+        expect(&report, "assumed to denote one cluster", is_same);
     }
 }
 
