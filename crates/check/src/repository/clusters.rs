@@ -310,6 +310,7 @@ impl<'a> Trees<'a> {
                 _ if root.is_named => (own.site.clone(), None),
                 _ if root.tool.is_some() || is_file && self.is_left_out(root) => unreached,
                 Some(entry_point) if is_file => (cluster(entry_point), None),
+                _ if is_file && !clusters.is_empty() && self.is_export(root) => unreached,
                 _ if managed.iter().any(|path| root.file.starts_with(path)) || is_passed_over(root) => unreached,
                 _ => (own.site.clone(), None),
             }
@@ -425,6 +426,12 @@ impl<'a> Trees<'a> {
     fn is_input_of_plugin(&self, root: &Root) -> bool {
         let others = self.below.iter().filter(|(other, _)| **other != root.node).flat_map(|(_, nodes)| nodes);
         !root.is_named && others.flat_map(|node| &node.build.plugin_inputs).any(|path| root.file.starts_with(path))
+    }
+
+    /// Returns whether a server has written all objects of a root, as in a backup. No server creates them in that form.
+    fn is_export(&self, root: &Root) -> bool {
+        let objects = &self.nodes[root.node].build.manifests;
+        !objects.is_empty() && objects.iter().all(|object| object.preconditions.contains(&"resourceVersion"))
     }
 
     /// Returns whether a root lies beside a kustomization that neither lists it nor is deployed by it.

@@ -55,7 +55,9 @@ pub(super) fn follow<'a>(
     let mut overlays = Vec::new();
     if context.kustomize.is_some() {
         overlays.extend(
-            parallel::map(&selection.kustomizations, |file| Overlay::of_file(context, file)).into_iter().flatten(),
+            parallel::map(&selection.kustomizations, |file| Overlay::of_file(context, Tool::User, file))
+                .into_iter()
+                .flatten(),
         );
     } else if !selection.kustomizations.is_empty() {
         search.rest.append(context.lacks_kustomize());
@@ -204,6 +206,14 @@ impl<'a> Search<'a> {
                 candidate.root.is_parent = reach.deployed.iter().any(|path| declaring.contains_key(path));
                 let files = reach.included.union(&reach.deployed);
                 candidate.root.is_bootstrap = files.flat_map(objects_in).any(|it| flux::is_bootstrap(&it.value));
+                // Flux accepts more than kustomize does, so only its way of reading shows the bootstrap in its own path.
+                if candidate.root.tool == Some(Tool::Flux)
+                    && reach.deployed.contains(&candidate.root.file)
+                    && let Source::Overlay(overlay) = &mut candidate.source
+                    && let Some(of_flux) = Overlay::of_file(self.context, Tool::Flux, &candidate.root.file)
+                {
+                    **overlay = of_flux;
+                }
                 candidate.root.deployed = reach.deployed;
                 self.start(candidate);
             }

@@ -163,10 +163,10 @@ fn read(context: &Context<'_>, files: &[&Written]) -> Build {
 }
 
 impl Overlay {
-    /// Plans the build of a kustomization file that nothing is known to deploy.
-    pub fn of_file(context: &Context<'_>, file: &Path) -> Option<Self> {
+    /// Plans the build of a kustomization file that is a root.
+    pub fn of_file(context: &Context<'_>, tool: Tool, file: &Path) -> Option<Self> {
         let directory = Path::new(".").join(file).parent()?.canonicalize().ok()?;
-        let mut overlay = Overlay::new(context, Tool::User, directory, Vec::new());
+        let mut overlay = Overlay::new(context, tool, directory, Vec::new());
         if overlay.plan.kustomizations.len() > 1 {
             overlay.plan.layers.label = Some(format!("built from {}", context.names.of(&overlay.directory)));
         }

@@ -223,6 +223,36 @@ fn a_change_may_extend_a_patch_of_a_live_object() {
 
 #[test]
 #[ignore = "needs kubectl"]
+fn flux_reads_the_kustomization_with_its_own_bootstrap_leniently() {
+    let bootstrap = kustomization("flux-system", "cluster", "");
+    for (path, expected) in [("cluster", "warning"), ("other", "error")] {
+        let report = check(&[
+            ("cluster/kustomization.yaml", "{resources: [flux-system], postBuild: {}}"),
+            ("cluster/flux-system/kustomization.yaml", "resources: [sync.yaml]"),
+            ("cluster/flux-system/sync.yaml", &bootstrap.replace("cluster", path)),
+            ("other/a.yaml", VARIABLES),
+        ]);
+        assert_eq!(severities(&report, r#"unknown field "postBuild""#), [expected], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_export_beside_a_cluster_is_not_known_to_be_deployed() {
+    let flux = kustomization("apps", "cluster/apps", "targetNamespace: shop");
+    let invalid = CONFIG_MAP.replace("settings", "Settings");
+    let exported = invalid.replace('}', ", resourceVersion: '7'}");
+    for (deployer, backup, expected) in
+        [(&*flux, &exported, "warning"), (&flux, &invalid, "error"), ("", &exported, "error")]
+    {
+        let report =
+            check(&[("cluster/flux.yaml", deployer), ("cluster/apps/a.yaml", CONFIG_MAP), ("backup/a.yaml", backup)]);
+        assert_eq!(severities(&report, "RFC 1123"), [expected], "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
 fn a_build_error_needs_every_parent_of_its_deployer() {
     let patch = r#"{"op": "add", "path": "/spec/decryption", "value": {"provider": "sops"}}"#;
     let decrypts = format!("patches: [{{target: {{name: apps}}, patch: '[{patch}]'}}]");
