@@ -373,6 +373,14 @@ def with_switches(work: Path, *names: str) -> str:
     return f"--setup={work}/crd.yaml"
 
 
+@long
+def test_a_resource_whose_crd_is_not_among_the_manifests_cannot_be_edited(work: Path) -> None:
+    (work / "empty.yaml").write_text("{apiVersion: v1, kind: Namespace, metadata: {name: empty}}")
+    operator = "--operator=kubectl apply -f crd.yaml && kubectl wait --for condition=Established -f crd.yaml && exec ./settings.py"
+    result = explore(work, 2, f"--setup={work}/empty.yaml", operator, "--edits=1", "small.yaml")
+    expect(result.stderr, "no edit of Database", "pass its CRD with --setup")
+
+
 def test_an_exit_after_each_edited_field_is_its_own_finding(work: Path) -> None:
     arguments = [with_switches(work, "backup", "tls"), "--operator=./settings.py once exits-on-switch", "--edits=3", "small.yaml", "-ojson"]
     findings = json.loads(explore(work, 1, *arguments).stdout)["findings"]

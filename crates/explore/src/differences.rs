@@ -8,7 +8,7 @@ use crate::scenario::{Action, Manifest, Step};
 use crate::state::{Checkpoint, Id, Object, Readiness, Rules, Symptom, is_within, mentions_volume};
 use crate::workloads::mounts;
 use kinds::quantity::Quantity;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 /// The kinds that operators keep on purpose, because they hold data or a record of past work.
 const RETAINED: [&str; 6] =
@@ -200,12 +200,9 @@ pub(crate) fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit:
 
 /// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job
 /// that has not run for the new manifests, a claim that has not grown, Pods of an earlier template, a phase that has not
-/// returned to readiness, a status that has never changed, or a remaining cluster-scoped object with a hashed name.
+/// returned to readiness, a status that has never changed or that names a deleted object, or a remaining cluster-scoped object with a hashed name.
 pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
-    // A Job that no new cluster runs, such as an upgrade, may stand in for one that only a new cluster does.
-    let mut extras = all.iter().filter_map(Symptom::surplus).filter(|(id, _)| id.builtin_kind() == "Job");
-    let runs_job = extras.any(|(job, _)| after.created.iter().any(|new| job.stands_for(&new.id)));
     match (object.builtin_kind(), difference) {
         _ if is_autoscaled(difference, after) => false,
         // A status that merely mentions a volume may also claim that it has grown.
@@ -213,32 +210,41 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
             let failing = all.iter().filter(|it| is_setback(it, Some(after))).filter_map(Symptom::object);
             !failing.chain(&after.volume_warnings).any(|resource| may_concern(after, object, resource))
         }
-        ("Job", Symptom::Count { actual, expected, .. }) => actual < expected && !runs_job,
-        ("Job", Symptom::Field { field, .. } | Symptom::Mismatch { field, .. }) => {
-            is_within(field, "spec") && !runs_job
-        }
+        ("Job", Symptom::Count { actual, expected, .. }) => actual < expected,
+        ("Job", Symptom::Field { field, .. } | Symptom::Mismatch { field, .. }) => is_within(field, "spec"),
         // A shared object would have a fixed name, and no garbage collector deletes it for a namespaced owner.
         (kind, Symptom::Count { actual, expected, .. }) if object.namespace.is_empty() => {
             actual > expected && !RETAINED.contains(&kind) && has_hash(&object.name)
         }
-        ("", Symptom::Field { field, expected: Some(expected), .. }) if is_within(field, "status") => {
-            let path = format!(".{field}");
-            // A list may be a log.
-            let is_in_list = field.split('.').any(|key| key.parse::<usize>().is_ok());
-            if names_phase(field) && !is_in_list && Readiness::of(expected) == Readiness::Ready {
+        ("", Symptom::Field { field, actual, expected, .. }) if is_within(field, "status") => {
+            // A list may be a log, whose first items stay. So it counts as one value.
+            let whole = String::from_iter(
+                field.split('.').take_while(|key| key.parse::<usize>().is_err()).flat_map(|key| [".", key]),
+            );
+            let is_in_list = whole.len() <= field.len();
+            if names_phase(field) && !is_in_list && expected.as_deref().map(Readiness::of) == Some(Readiness::Ready) {
                 return true;
             }
             let versions = states.iter().flat_map(|state| &state.objects).filter(|it| object.stands_for(&it.id));
-            let values = BTreeSet::from_iter(versions.map(|it| it.fields.get(&path).map(ToString::to_string)));
+            let values = HashSet::<Vec<_>>::from_iter(
+                versions.map(|it| it.fields.iter().filter(|(path, _)| is_within(path, &whole)).collect()),
+            );
             // The size of a volume cannot always change.
-            let may_stay = is_in_list || mentions_volume(field);
-            values.len() == 1 && !may_stay && before.objects.iter().any(|old| object.stands_for(&old.id))
+            values.len() == 1 && !mentions_volume(field) && before.objects.iter().any(|old| object.stands_for(&old.id))
+                || actual.as_deref().is_some_and(|text| names_deleted_object(text, after))
         }
         (_, Symptom::Field { field, .. }) => {
             object.is_workload() && matches!(field.as_str(), "status.updatedReplicas" | "status.updatedNumberScheduled")
         }
         _ => false,
     }
+}
+
+/// Returns whether a text has the name of an object that a step has deleted for good. A status may record a past Job.
+fn names_deleted_object(text: &str, state: &Checkpoint) -> bool {
+    let gone = state.deleted.iter().map(|old| &old.id).filter(|id| id.builtin_kind() != "Job" && !state.has(id));
+    let words = text.split(|character: char| !character.is_alphanumeric() && character != '-');
+    gone.into_iter().any(|id| words.clone().any(|word| word == id.name))
 }
 
 /// Returns whether a difference is in the `spec` of a custom resource that the operator has `written`, although the last
@@ -511,7 +517,7 @@ mod tests {
         let missing = Symptom::Count { object: Id { name: "b".into(), ..job.id.clone() }, actual: 0, expected: 1 };
         for (difference, runs_job, expected) in [
             (missing.clone(), false, true),
-            (missing, true, false),
+            (missing, true, true),
             (field(&job, "spec.template.spec.containers.a.image"), false, true),
             (field(&set, "status.updatedReplicas"), false, true),
             (field(&first, "status.image"), false, true),
@@ -522,6 +528,31 @@ mod tests {
             let after = Checkpoint { objects: vec![second.clone()], created, ..Checkpoint::default() };
             let extra = [Symptom::Count { object: job.id.clone(), actual: 1, expected: 0 }];
             assert_eq!(may_be_omitted(&difference, &extra, &[before, after]), expected, "{difference}");
+        }
+    }
+
+    #[test]
+    fn a_status_must_follow_an_edit_unless_it_may_be_a_log() {
+        let reduce =
+            |yaml: &str| std::sync::Arc::new(Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap());
+        let resource = |status: &str| {
+            reduce(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, status: {{{status}}}}}"))
+        };
+        let service = reduce("{apiVersion: v1, kind: Service, metadata: {name: web}}");
+        for (versions, field, actual, expected, is_doubtful) in [
+            (["members: [a]", "members: [a]"], "members.1", None, Some("b"), true),
+            (["log: [a]", "log: [a, b]"], "log.0", Some("a"), Some("b"), false),
+            (["url: a", "url: a"], "url", Some("a"), None, true),
+            (["", "url: 'http://web.shop'"], "url", Some("http://web.shop"), None, true),
+            (["", "last: web-1"], "last", Some("web-1"), None, false),
+        ] {
+            let mut states =
+                versions.map(|status| Checkpoint { objects: vec![resource(status)], ..Checkpoint::default() });
+            states[1].deleted.push(service.clone());
+            let [actual, expected] = [actual, expected].map(|value| value.map(|text| format!("{text:?}")));
+            let difference =
+                Symptom::Field { object: resource("").id.clone(), field: format!("status.{field}"), actual, expected };
+            assert_eq!(may_be_omitted(&difference, &[], &states), is_doubtful, "{difference}");
         }
     }
 

@@ -84,7 +84,7 @@ impl Transition<'_> {
                 Some(fault) if !fault.is_at_rest() || !self.may_follow_from(fault, &difference) => Weight::Harm,
                 _ if let Some(repair) = &repair => repair.weigh(&difference),
                 Some(Fault::Upgrade {}) if self.keeps_earlier_default(&difference) => Weight::Hint,
-                // A new version may need other migrations. The search checks that it runs any.
+                // A new version may need other migrations. The search compares the Jobs of both versions.
                 Some(Fault::Upgrade {}) if is_job && !losses.includes(&difference) => Weight::Expected,
                 _ => Weight::Harm,
             };

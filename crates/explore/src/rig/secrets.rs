@@ -22,6 +22,8 @@ const SIGNS: [&str; 8] = ["@", "auth", "cred", "key", "pass", "pw", "secret", "t
 const SHORTEST: usize = 6;
 /// The lengths of the passwords that are sought within a value.
 const LENGTHS: RangeInclusive<usize> = 8..=128;
+/// The lengths of the binary values that are taken for keys.
+const KEY_LENGTHS: RangeInclusive<usize> = 12..=512;
 /// The size from which a value is an archive or a bundle, whose parts nothing quotes.
 const MAX_VALUE: usize = 64 << 10;
 
@@ -41,13 +43,15 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
     for (key, value) in entries(secret).filter(|(_, value)| value.len() < MAX_VALUE) {
         for password in credentials(key, &value) {
             secrets.note_password(password);
-            // A log can have its bytes in any of these notations, and with any separator.
-            let notations: [fn(u8) -> String; 3] =
-                [|byte| byte.to_string(), |byte| format!("{byte:02x}"), |byte| format!("{byte:#04x}")];
-            notations
-                .into_iter()
-                .for_each(|notation| secrets.note_password(&String::from_iter(password.bytes().map(notation))));
+            note_bytes(secrets, password.as_bytes());
         }
+    }
+    let binary = contents(secret).map(|(_, bytes)| bytes).filter(|bytes| str::from_utf8(bytes).is_err());
+    for key in binary.filter(|bytes| KEY_LENGTHS.contains(&bytes.len())) {
+        note_bytes(secrets, &key);
+        // Only the letters and digits of a password count, so these also cover the other alphabets and escapes.
+        secrets.note_password(&STANDARD.encode(&key));
+        secrets.note_password(&key.escape_ascii().to_string());
     }
     // A finding shows the copy of an encoded value as its text.
     let decoded = contents(secret).map(|(_, bytes)| printable(&bytes).into_owned());
@@ -61,6 +65,15 @@ pub(super) fn note(secrets: &mut Redactor, secret: &Value) {
             let passwords = forms.filter(|form| named.contains(part) || may_be_password(form));
             passwords.for_each(|password| secrets.note_values(&password.into()));
         }
+    }
+}
+
+/// Notes the bytes of a credential in the notations of logs, which can put any separator between them.
+fn note_bytes(secrets: &mut Redactor, bytes: &[u8]) {
+    let notations: [fn(&u8) -> String; 3] =
+        [u8::to_string, |byte| format!("{byte:02x}"), |byte| format!("{byte:#04x}")];
+    for notation in notations {
+        secrets.note_password(&String::from_iter(bytes.iter().map(notation)));
     }
 }
 
@@ -207,6 +220,20 @@ mod tests {
             let mut secrets = Redactor::default();
             note(&mut secrets, &serde_json::json!({"kind": "Secret", "data": {"a": STANDARD.encode(value)}}));
             assert_eq!(secrets.redact(line), expected);
+        }
+    }
+
+    #[test]
+    fn a_binary_key_is_masked_in_any_notation() {
+        let key = b"\xfb\xefZq\x01\x9a\xff\xfe7\n\x83\xd2k\xc4\x1b\xe0";
+        let mut secrets = Redactor::default();
+        note(&mut secrets, &serde_json::json!({"kind": "Secret", "data": {"a": STANDARD.encode(key)}}));
+        let url_safe = base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(key);
+        for copy in
+            [&url_safe, &url_safe[..16], r"\xfb\xefZq\x01\x9a\xff\xfe7\n\x83\xd2k\xc4\x1b\xe0", &format!("{key:?}")]
+        {
+            let masked = redact(&secrets, copy);
+            assert!(masked.contains("***") && !masked.contains(char::is_alphanumeric), "{copy}: {masked}");
         }
     }
 

@@ -217,7 +217,18 @@ impl History<'_> {
                 if earlier.filter(|it| it.declares(&manifest.id)).any(|it| it.api_version() == manifest.api_version()) {
                     continue;
                 }
-                let Some(candidates) = self.candidates(manifest, &[]) else { continue };
+                let candidates = self.candidates(manifest, &[]);
+                let has_settings =
+                    manifest.object.get("spec").and_then(|spec| spec.as_object()).is_some_and(|spec| !spec.is_empty());
+                if manifest.id.builtin_kind().is_empty()
+                    && has_settings
+                    && candidates.iter().flatten().all(|it| it.edit.is_none())
+                {
+                    let remedy = if candidates.is_some() { "pass edits as steps" } else { "pass its CRD with --setup" };
+                    self.search
+                        .doubt(Some(Limit::Incomplete), format!("no edit of {} was generated; {remedy}", manifest.id));
+                }
+                let Some(candidates) = candidates else { continue };
                 if index >= self.given.declarative_steps() {
                     let message =
                         format!("{} was not edited, because a command changes objects before it", manifest.id);
