@@ -76,6 +76,16 @@ pub(crate) fn fragments(path: &Path, name: &str) -> Result<Vec<Fragment>, Findin
     Ok(parse(name, &bytes, yaml::documents)?.into_iter().map(|(fragment, _)| fragment).collect())
 }
 
+/// Returns a note for each key that a YAML file repeats. Another function reports a file that cannot be read.
+pub(crate) fn repeated_keys(path: &Path, name: &str) -> Vec<Finding> {
+    let documents = std::fs::read(path).ok().and_then(|bytes| parse(name, &bytes, yaml::documents).ok());
+    let note = |text: String| {
+        let message = text.split_once(": ").map_or(text.as_str(), |(_, message)| message);
+        Finding::in_file(Severity::Note, name, line_in(&text), format!("{message}; only its last value counts"))
+    };
+    documents.into_iter().flatten().flat_map(|(_, repeated)| repeated).map(note).collect()
+}
+
 /// Returns each document, and the warnings about its duplicate keys.
 fn parse(name: &str, bytes: &[u8], reader: Reader) -> Result<Vec<(Fragment, Vec<String>)>, Finding> {
     let text = yaml::decode(bytes).map_err(|cause| unreadable(name, &cause))?.into_owned();

@@ -429,9 +429,13 @@ impl<'a> Trees<'a> {
     }
 
     /// Returns whether a server has written all objects of a root, as in a backup. No server creates them in that form.
+    /// A change does not turn a deployed root into one, because its deployer would still apply it.
     fn is_export(&self, root: &Root) -> bool {
         let objects = &self.nodes[root.node].build.manifests;
-        !objects.is_empty() && objects.iter().all(|object| object.preconditions.contains(&"resourceVersion"))
+        let key = self.key(root);
+        !objects.is_empty()
+            && objects.iter().all(|object| object.preconditions.contains(&"resourceVersion"))
+            && self.context.previous.iter().all(|old| old.root_file != key || old.is_unreached())
     }
 
     /// Returns whether a root lies beside a kustomization that neither lists it nor is deployed by it.

@@ -37,6 +37,8 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
         return Build { findings: plan.errors.clone(), ..build };
     }
     build.findings.extend_from_slice(&plan.warnings);
+    let severity = if context.follows_all() { Severity::Warning } else { Severity::Note };
+    build.findings.extend(plan.repeated_keys.iter().map(|note| Finding { severity, ..note.clone() }));
     plan.omissions.iter().for_each(|(gap, finding)| build.gap(*gap, finding.clone()));
     if plan.lacks_transformer {
         build.opaque(Opaque::Transformer, Vec::new());

@@ -54,6 +54,8 @@ pub(super) struct Plan {
     pub errors: Vec<Finding>,
     /// The entries that Flux ignores or converts.
     pub warnings: Vec<Finding>,
+    /// The keys that a kustomization repeats.
+    pub repeated_keys: Vec<Finding>,
 }
 
 impl Plan {
@@ -214,6 +216,7 @@ impl<'a> Planner<'a> {
             self.plan.errors.push(Finding::in_file(Severity::Error, &self.names.of(other), 0, message));
             self.plan.inputs.extend(other.canonicalize());
         }
+        self.plan.repeated_keys.extend(file::repeated_keys(&path, &self.names.of(&path)));
         let mut written = self.read(&path).into_iter().next();
         if self.tool == Tool::Flux && self.depth == 0 {
             self.plan.warnings.extend(written.iter_mut().flat_map(flux::rewrite));

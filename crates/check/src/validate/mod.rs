@@ -434,7 +434,12 @@ impl<'a> Check<'a> {
         for (position, (diagnostics, _)) in responses.entries.iter_mut().enumerate() {
             let (entry, request) = (&entries[position], requests[position]);
             diagnostics.extend(requests::missing_name(entry, request));
-            diagnostics.extend(requests::preconditions(entry, pairs[position].map(|before| &old[before]), request));
+            diagnostics.extend(requests::preconditions(
+                entry,
+                pairs[position].map(|before| &old[before]),
+                request,
+                settings.reviews,
+            ));
         }
         Ok(responses)
     }

@@ -56,10 +56,13 @@ pub(super) fn missing_name(Entry { manifest, deployer, .. }: &Entry, request: Re
 }
 
 /// Returns the consequences of the `uid` and the `resourceVersion` in an exported object, which a deployer sends too.
-pub(super) fn preconditions(entry: &Entry, before: Option<&Entry>, request: Request) -> Vec<Diagnostic> {
+/// The user may know how to apply an export, unless a reviewed change turns a manifest into one.
+pub(super) fn preconditions(entry: &Entry, before: Option<&Entry>, request: Request, reviews: bool) -> Vec<Diagnostic> {
     let Entry { manifest, deployer, .. } = entry;
     let mut diagnostics = Vec::new();
-    for key in manifest.preconditions.iter().filter(|_| deployer.tool != Tool::User && request.update != Update::Skip) {
+    let is_new = |key| before.is_some_and(|old| !old.manifest.preconditions.contains(key));
+    let is_sent = |key: &_| (deployer.tool != Tool::User || reviews && is_new(*key)) && request.update != Update::Skip;
+    for key in manifest.preconditions.iter().filter(is_sent) {
         let field = format!("metadata.{key}");
         // A UID may be that of the live object. A version is outdated by the first write, and Flux applies it again.
         let is_certain = *key == "resourceVersion" && deployer.tool == Tool::Flux;
@@ -69,7 +72,7 @@ pub(super) fn preconditions(entry: &Entry, before: Option<&Entry>, request: Requ
             &field,
             message,
         ));
-        if request.update == Update::Force && before.is_some_and(|old| !old.manifest.preconditions.contains(key)) {
+        if request.update == Update::Force && is_new(key) {
             let message = format!("the object is deleted if its update is rejected because of {field}");
             diagnostics.push(Diagnostic::new(Severity::Note, &field, message).caused_by(Cause::Recreated));
         }

@@ -412,3 +412,14 @@ fn the_error_about_a_numeric_key_names_its_file() {
         expect(&report, "aHVudGVyMg", false);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_repeated_key_of_a_kustomization_is_reported() {
+    let [old, new] = ["", "patches: []\npatches: []"].map(|more| {
+        repository(&[("kustomization.yaml", &format!("resources: [a.yaml]\n{more}")), ("a.yaml", CONFIG_MAP)])
+    });
+    for (previous, expected) in [(&old, "warning"), (&new, "note")] {
+        assert_eq!(severities(&compare(previous.path(), new.path()), "only its last value counts"), [expected]);
+    }
+}

@@ -253,6 +253,17 @@ fn an_export_beside_a_cluster_is_not_known_to_be_deployed() {
 
 #[test]
 #[ignore = "needs kubectl"]
+fn a_root_that_is_overwritten_with_its_export_stays_deployed() {
+    let flux = kustomization("apps", "cluster/apps", "targetNamespace: shop");
+    let files = [("cluster/flux.yaml", &*flux), ("cluster/apps/a.yaml", CONFIG_MAP), ("db/a.yaml", CLAIM)];
+    let exported = CLAIM.replace("name: data", "name: data, resourceVersion: '7'");
+    assert_eq!(severities(&review(&files, &[("db/a.yaml", &exported)]), "the live object has this value"), ["warning"]);
+    let report = review(&files, &[("db/a.yaml", &exported.replace("1Gi", "1GB"))]);
+    assert_eq!(severities(&report, "quantities must match"), ["error"], "{report}");
+}
+
+#[test]
+#[ignore = "needs kubectl"]
 fn a_build_error_needs_every_parent_of_its_deployer() {
     let patch = r#"{"op": "add", "path": "/spec/decryption", "value": {"provider": "sops"}}"#;
     let decrypts = format!("patches: [{{target: {{name: apps}}, patch: '[{patch}]'}}]");

@@ -281,7 +281,7 @@ fn deployers_send_the_preconditions_of_an_exported_object() {
         (FLUX, "uid: abc", &["warning"], false),
         (&forced, "resourceVersion: '12'", &["error"], true),
         (APPLICATION, "resourceVersion: '12'", &["warning"], false),
-        (CONFIG_MAP, "resourceVersion: '12'", &[], false),
+        (CONFIG_MAP, "resourceVersion: '12'", &["warning"], false),
     ] {
         let exported = CLAIM.replace("name: data", &format!("name: data, {field}"));
         let report = review(&[("shop.yaml", deployer), ("apps/a.yaml", CLAIM)], &[("apps/a.yaml", &exported)]);
