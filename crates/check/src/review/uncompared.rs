@@ -190,7 +190,8 @@ fn of_previous<'a>(
     }
     // The pairing takes both for one cluster, so that it hides no deletion.
     let is_respelled = names[0].is_empty() != names[1].is_empty() && old.site != new.site;
-    is_respelled.then(|| affecting("its destination, whose name and server are assumed to denote one cluster", false))
+    is_respelled
+        .then(|| affecting("its destination, whose name and server are assumed to denote one cluster", may_delete))
 }
 
 /// Returns whether a removed deployer may do more with the new files than prune the objects that its build lacks.

@@ -1,5 +1,6 @@
 //! Decides which subcharts a local chart has when it is installed.
 
+use super::helmignore::Rules;
 use super::lock;
 use super::stage::read;
 use crate::input::files;
@@ -85,6 +86,17 @@ impl<'a> Dependencies<'a> {
             Builder::User => provided.next().is_some(),
             _ => provided.any(|dependency| self.is_built(dependency)),
         }
+    }
+
+    /// Returns the names of the dependencies that Helm builds into `charts/`, and then does not load. Flux builds in memory.
+    pub fn hidden_by(&self, rules: &Rules, present: &[PathBuf]) -> Vec<&'a str> {
+        let is_hidden = |dependency: &&Value| {
+            let name = text(dependency, &["name"]);
+            matches!(self.builder, Builder::User | Builder::Argo)
+                && !present.iter().any(|path| provides(path, name))
+                && rules.leave_out_subchart(&format!("{name}-{}.tgz", text(dependency, &["version"])))
+        };
+        self.listed.iter().filter(is_hidden).map(|dependency| text(dependency, &["name"])).collect()
     }
 
     /// Returns whether Argo CD fails because of the lock. `metadata` is the content of `Chart.yaml`.

@@ -25,12 +25,27 @@ impl Rules {
 
     /// Returns whether a path in the chart is left out. Unlike in Git, `!` leaves out all that its pattern does not match.
     pub fn leave_out(&self, path: &Path) -> bool {
+        self.match_path(path, path.is_dir())
+    }
+
+    /// Like [`Self::leave_out`], for an entry of `charts/` that need not exist yet.
+    pub fn leave_out_subchart(&self, name: &str) -> bool {
+        let subcharts = self.chart.join("charts");
+        self.match_path(&subcharts, true) || self.leave_out(&subcharts.join(name))
+    }
+
+    /// Returns whether Helm cannot load the chart with these rules.
+    pub fn are_invalid(&self) -> bool {
+        self.lines.iter().any(|line| line.contains("**")) || self.leave_out(&self.chart.join("Chart.yaml"))
+    }
+
+    fn match_path(&self, path: &Path, is_directory: bool) -> bool {
         let relative = path.strip_prefix(&self.chart).unwrap_or(path).to_string_lossy();
         let matches = |rule: &str| {
             let pattern = rule.strip_suffix('/').unwrap_or(rule);
             let subject = if pattern.contains('/') { &*relative } else { files::name(path) };
             let steps = pattern.strip_prefix('/').unwrap_or(pattern).split('/');
-            (pattern == rule || path.is_dir())
+            (pattern == rule || is_directory)
                 && steps.clone().count() == subject.split('/').count()
                 && steps.zip(subject.split('/')).all(|(step, name)| wildcard::matches(step, name))
         };

@@ -76,27 +76,29 @@ impl Stager<'_> {
             return Err(io::Error::other("the chart depends on itself"));
         }
         let builder = Builder::of(self.builder, !parents.is_empty());
-        // A local dependency is packaged first, under its own rules.
-        let rules = &if parents.is_empty() { Rules::default() } else { Rules::of(chart) };
+        let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
+        let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
+        // A local dependency is packaged first, under its own rules. Helm would also apply the outer ones to its staged files.
+        let is_left_to_helm = |rules: &Rules| parents.is_empty() && (listed.is_empty() || rules.are_invalid());
+        let rules = &Some(Rules::of(chart)).filter(|rules| !is_left_to_helm(rules)).unwrap_or_default();
         let (subcharts, parents) = (staged.join("charts"), [parents, &[chart]].concat());
         std::fs::create_dir_all(&subcharts)?;
         for path in children(chart)? {
-            if !["charts", "Chart.yaml", "requirements.yaml", ".git"].contains(&files::name(&path)) {
+            let is_applied = files::name(&path) == ".helmignore" && !rules.is_empty();
+            if !is_applied && !["charts", "Chart.yaml", "requirements.yaml", ".git"].contains(&files::name(&path)) {
                 self.link(&path, staged, rules)?;
             }
         }
         let mut present = if chart.join("charts").is_dir() { children(&chart.join("charts"))? } else { Vec::new() };
         present.retain(|path| {
             let file = if path.is_dir() { path.join("Chart.yaml") } else { path.clone() };
-            !self.ignore.is_some_and(|ignore| ignore.excludes(&file))
+            !self.ignore.is_some_and(|ignore| ignore.excludes(&file)) && !rules.leave_out_subchart(files::name(path))
         });
         // Outside a review, the user's own chart is rendered as it is.
         let follows_git = self.builder.is_some() || self.context.sources.reviews;
         let is_ignored = |path: &Path| self.context.work_trees.ignores(path);
         let is_committed = |path: &&PathBuf| !follows_git || !is_ignored(path) || is_ignored(chart);
         let committed = &Vec::from_iter(present.iter().filter(is_committed).cloned());
-        let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
-        let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
         let dependencies = Dependencies { builder, listed, lock: &lock::committed(self.context, chart), committed };
         present.retain(|path| !is_lfs_pointer(path) && dependencies.uses(path));
         for path in &present {
@@ -105,6 +107,9 @@ impl Stager<'_> {
         let unavailable = self.build_dependencies(chart, &dependencies, &present, &subcharts, &parents)?;
         if dependencies.has_stale_lock(&metadata) {
             self.faults.insert(0, "Chart.lock is out of sync with Chart.yaml; run `helm dependency update`".to_owned());
+        }
+        for name in dependencies.hidden_by(rules, &present) {
+            self.faults.push(format!(".helmignore leaves out the archive of {name} in charts/"));
         }
         let mut kept = Vec::from_iter(listed.iter().filter(|it| !dependencies.is_left_out(it)).cloned());
         self.report_absent(chart, &dependencies, parents.len() == 1);
@@ -253,8 +258,14 @@ impl Stager<'_> {
                 return Err(io::Error::other(format!("the chart needs {repository}, but {omission}")));
             }
             let is_available = local.is_dir() && local.join("Chart.yaml").is_file() && !name.contains('/');
-            if is_available && !subcharts.join(name).exists() {
-                self.stage(&local, &subcharts.join(name), parents)?;
+            // Two aliases can stand for one chart, or for two of its versions.
+            let version = |chart: &Path| scalar(&read(&chart.join("Chart.yaml")), &["version"]);
+            let own = version(&local);
+            let is_taken = subcharts.join(name).exists() && version(&subcharts.join(name)) != own;
+            let staged =
+                subcharts.join(if is_taken { format!("{name}-{}", own.replace('/', "-")) } else { name.to_owned() });
+            if is_available && !staged.exists() {
+                self.stage(&local, &staged, parents)?;
                 self.build.configured_charts.insert(local);
             }
             return Ok(is_available);

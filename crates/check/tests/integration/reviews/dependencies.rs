@@ -201,3 +201,43 @@ fn kustomize_needs_a_committed_copy_of_each_dependency() {
         assert_eq!(severities(&compare(old.path(), new.path()), "kustomize builds no dependency"), expected);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn the_outer_helmignore_applies_to_the_archive_of_a_dependency_and_not_to_its_files() {
+    for rules in ["*.tgz", "charts/", "/*.tgz", "db", "a.yaml", "**"] {
+        let [argo, flux] =
+            [APPLICATION, RELEASE].map(|deployer| charts(deployer, &["../db"], &[("chart/.helmignore", rules)]));
+        let [of_argo, of_flux] = [(APPLICATION, &argo), (RELEASE, &flux)].map(|(deployer, new)| {
+            let report = compare(charts(deployer, &["../db"], &[]).path(), new.path());
+            expect(&report, "data loss", false);
+            report.contains(r#""severity":"error""#)
+        });
+        let helm = |args: &[&str]| {
+            Command::new("helm").args(args).arg(argo.path().join("chart")).output().unwrap().status.success()
+        };
+        let is_rendered = helm(&["dependency", "update", "--skip-refresh"]) && helm(&["template"]);
+        assert_eq!([of_argo, of_flux], [!is_rendered, rules == "**"], "{rules}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn two_aliases_can_have_two_versions_of_a_local_chart() {
+    let entries = "{name: db, alias: orders, version: 1.0.0, repository: 'file://../db'},
+        {name: db, alias: sales, version: 1.0.0, repository: 'file://../db'},
+        {name: db, alias: users, version: 2.0.0, repository: 'file://../next'}";
+    let claim = CLAIM.replace("name: data", "name: '{{ .Chart.Name }}'");
+    let [old, new] = [&claim, ""].map(|template| {
+        let files = [
+            (CHART.0, &*CHART.1.replace('}', &format!(", dependencies: [{entries}]}}"))),
+            ("db/templates/a.yaml", &claim),
+            ("next/Chart.yaml", &DATABASE.replace("1.0.0", "2.0.0")),
+            ("next/templates/a.yaml", template),
+        ];
+        charts(APPLICATION, &[], &files)
+    });
+    let report = compare(old.path(), new.path());
+    assert_eq!(severities(&report, "Application/argocd/shop deletes it"), ["warning"], "{report}");
+    expect(&report, "PersistentVolumeClaim/default/users", true);
+}
