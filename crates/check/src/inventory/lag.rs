@@ -6,6 +6,7 @@
 use super::deployer::SYNC_OPTIONS;
 use super::request::FLUX_SKIPS;
 use super::{Deployer, RESOURCE_POLICY, Retained, Tool, may_have_flux_option};
+use crate::proof::Doubt;
 use crate::repository::fields::{is_true, list, text};
 use crate::unknown::may_equal;
 use object::Value;
@@ -49,6 +50,12 @@ impl Deployer {
     /// Returns whether the settings that decide on its deletions may be earlier ones.
     pub fn may_be_outdated(&self) -> bool {
         [FLUX_PRUNE, ARGO_PRUNE, FINALIZERS].iter().any(|field| self.may_have_earlier(field))
+    }
+
+    /// Returns whether its copy of an object makes up for one that `other` loses. A parked or a suspended deployer may apply
+    /// nothing, so it counts only beside an equally doubtful one.
+    pub fn stands_in_for(&self, other: &Deployer) -> bool {
+        self.doubt < Some(Doubt::Suspended) || self.doubt <= other.doubt
     }
 
     /// Returns whether it is an Application that applies no edit until someone syncs it.

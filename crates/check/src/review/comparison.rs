@@ -216,7 +216,10 @@ impl<'a> Comparison<'a, '_> {
             let Entry { manifest, deployer, .. } = *entry;
             let site = review.pairing.site(deployer);
             // A plain file with other content is an alternative, which is probably meant for another cluster.
-            let is_copy = |other: &&Entry| !entry.is_applied_by_hand() || other.manifest.value == manifest.value;
+            let is_copy = |other: &&Entry| {
+                other.deployer.stands_in_for(deployer)
+                    && (!entry.is_applied_by_hand() || other.manifest.value == manifest.value)
+            };
             let survivors =
                 Vec::from_iter(surviving.get(&location(entry)).into_iter().flatten().copied().filter(is_copy));
             let survives = !survivors.is_empty();
@@ -259,6 +262,11 @@ impl<'a> Comparison<'a, '_> {
                     self.effects.orphaned.extend(is_reported.then_some((site, *entry)));
                     continue;
                 }
+                // Accepting the change of its unknown part must not accept this too.
+                Fate::Unknown if self.is_partly_built(deployer) && review.loss_of_deletion(entry, "").is_some() => {
+                    self.report_uncompared(uncompared::of_lost_data(entry, site));
+                    continue;
+                }
                 // The deployer that could not be built has been reported.
                 Fate::Unknown | Fate::Kept => continue,
             };
@@ -266,6 +274,12 @@ impl<'a> Comparison<'a, '_> {
             let is_reported = action == Action::Delete && !survives && !is_accepted(review.settings, manifest, site);
             self.effects.deleted.extend(is_reported.then_some((site, *entry)));
         }
+    }
+
+    /// Returns whether the current version of a deployer has any known object.
+    fn is_partly_built(&self, old: &'a Deployer) -> bool {
+        let has_entry = |new: &Deployer| self.review.new.entries.iter().any(|entry| key(entry.deployer) == key(new));
+        self.successors.of(old).is_some_and(has_entry)
     }
 
     /// Warns about orphaned data that a later change can delete. The files lack it then, so no review would show that.

@@ -124,6 +124,12 @@ pub(super) fn of_controller<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a>
     about_object(entry, site, affecting("the objects that a controller creates from it", true))
 }
 
+/// Returns the result for data that is no longer among the known objects of its deployer.
+pub(super) fn of_lost_data<'a>(entry: &Entry, site: &'a Site) -> Uncompared<'a> {
+    let reason = "it may hold data, and is no longer deployed unless a source that could not be built now has it";
+    about_object(entry, site, (Severity::Warning, reason.to_owned()))
+}
+
 /// Returns the result for a custom resource with an edit that is not known to be harmless.
 pub(super) fn of_field<'a>(entry: &Entry, site: &'a Site, field: &str) -> Uncompared<'a> {
     let field = entry.manifest.unknowns.restore(field);

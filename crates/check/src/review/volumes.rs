@@ -17,7 +17,7 @@ use crate::unknown::has_placeholder;
 use object::{Value, json};
 use std::borrow::Cow;
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 /// The types of volumes whose content comes from other objects.
@@ -90,17 +90,18 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
             reported.extend(before.claims.iter().map(|claim| (site, claim)));
         }
     }
-    let mut mounted = HashSet::new();
+    let mut mounted: HashMap<_, Vec<_>> = HashMap::new();
     for (new, after) in review.new.entries.iter().zip(&current) {
         let mounts = after.containers.iter().flat_map(|container| &container.mounts);
-        mounted.extend(mounts.map(|mount| (&new.deployer.site, &mount.storage)));
+        mounts.for_each(|mount| mounted.entry((&new.deployer.site, &mount.storage)).or_default().push(new.deployer));
     }
     let warning = |workload: &Entry, site: &Site, before: &Volumes, after: &[&Container]| {
         let mut mounts = before.data().filter(|(_, mount)| !reported.contains(&(site, &mount.storage)));
         let (mount, cause) = mounts.find_map(|(container, mount)| {
             let heirs = before.heirs(container, after);
             let causes: Option<Vec<String>> = heirs.iter().map(|heir| container.difference(mount, heir)).collect();
-            let is_unused = !mounted.contains(&(site, &mount.storage));
+            let mut users = mounted.get(&(site, &mount.storage)).into_iter().flatten();
+            let is_unused = !users.any(|user| user.stands_in_for(workload.deployer));
             Some((mount, causes?.pop().or(is_unused.then(|| "no workload mounts it any more".to_owned()))?))
         })?;
         let volume = match &mount.storage {

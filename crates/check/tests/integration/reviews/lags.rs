@@ -95,3 +95,27 @@ fn a_child_deletes_objects_until_its_parent_is_synced() {
         }
     }
 }
+
+#[test]
+fn the_copy_of_an_archived_application_does_not_replace_a_deleted_object() {
+    let mounting = "image: web, volumeMounts: [{name: a, mountPath: /data}]}], volumes: [{name: a, persistentVolumeClaim: {claimName: data}}]";
+    let workload = DEPLOYMENT.replace("image: web}]", mounting);
+    let other = APPLICATION.replace("name: shop", "name: other").replace("path: apps", "path: old");
+    for (directory, is_archived) in [("archive/", true), ("", false)] {
+        let [deployer, copy] = ["other.yaml", "old/web.yaml"].map(|name| format!("{directory}{name}"));
+        let files = [
+            ("shop.yaml", APPLICATION),
+            ("apps/a.yaml", CLAIM),
+            ("apps/web.yaml", &workload),
+            (&deployer, &other),
+            (&copy, &workload),
+        ];
+        let roots = [&[][..], &[("apps/web.yaml", "")]].map(|edits| repository(&[&files[..], edits].concat()));
+        for root in &roots {
+            assert!(Command::new("git").args(["init", "--quiet"]).current_dir(root).status().unwrap().success());
+        }
+        let report = compare(roots[0].path(), roots[1].path());
+        expect(&report, r#""action":"delete""#, is_archived);
+        expect(&report, "left behind", is_archived);
+    }
+}

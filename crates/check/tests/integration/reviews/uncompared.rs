@@ -534,3 +534,19 @@ fn a_controller_may_read_the_paths_that_its_resource_names() {
         expect(&review(&files, &[("apps/README.md", "Text")]), "not compared", false);
     }
 }
+
+#[test]
+fn data_that_leaves_a_built_source_is_listed_beside_an_unknown_one() {
+    let application = |version: &str| {
+        let remote = format!("{{repoURL: 'https://charts.example', chart: db, targetRevision: {version}}}");
+        APPLICATION.replace(
+            "source: {repoURL: git, path: apps}",
+            &format!("sources: [{{repoURL: git, path: apps}}, {remote}]"),
+        )
+    };
+    let files = [("shop.yaml", &*application("1.0.0")), ("apps/a.yaml", CLAIM), ("apps/b.yaml", CONFIG_MAP)];
+    for (removed, is_listed) in [("apps/a.yaml", true), ("apps/b.yaml", false)] {
+        let report = review(&files, &[("shop.yaml", &application("1.0.1")), (removed, "")]);
+        expect(&report, "not compared: PersistentVolumeClaim/default/data", is_listed);
+    }
+}
