@@ -1,7 +1,7 @@
 //! The ways in which a state may depend on earlier steps, and so differ from that of a new cluster.
 
 use crate::edit::to_json;
-use crate::evidence::{is_setback, names_phase};
+use crate::evidence::{condition_type, is_setback, names_phase};
 use crate::inputs::fresh;
 use crate::leaks::has_hash;
 use crate::scenario::{Action, Manifest, Step};
@@ -104,7 +104,7 @@ pub(crate) fn is_autoscaled(difference: &Symptom, state: &Checkpoint) -> bool {
 }
 
 fn is_condition(difference: &Symptom) -> bool {
-    matches!(difference, Symptom::Field { field, .. } if is_within(field, "status.conditions"))
+    matches!(difference, Symptom::Field { field, .. } if is_within(field, "status") && condition_type(field).is_some())
 }
 
 /// Returns whether the status of a custom resource reports something about a volume that a new cluster's does not.
@@ -185,9 +185,7 @@ pub(crate) fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit:
         }
         Symptom::Count { object, actual, expected } if actual > expected => RETAINED.contains(&object.builtin_kind()),
         Symptom::Count { object, .. } => object.builtin_kind() == "Job",
-        Symptom::Field { field, actual: Some(_), expected: Some(_), .. } if is_within(field, "status.conditions") => {
-            false
-        }
+        Symptom::Field { actual: Some(_), expected: Some(_), .. } if is_condition(difference) => false,
         Symptom::Field { object, field, .. } | Symptom::Mismatch { object, field, .. } => {
             // Only what a client writes is compared in these statuses, and it is that client's work.
             (is_within(field, "status") && !matches!(object.builtin_kind(), "Service" | "Ingress" | "Node"))
@@ -446,6 +444,7 @@ mod tests {
             ("a1 a2", vec![count("PersistentVolumeClaim", 1, 0), count("Job", 0, 1)], 0),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "status.updates")], 1),
             ("a1 a2", vec![field("Db", "status.conditions.Ready")], 1),
+            ("a1 a2", vec![field("Db", "status.parents.0.conditions.Accepted")], 1),
             ("a1 a2", vec![field("Service", "status.loadBalancer.ingress.0.ip")], 1),
             ("a1 a2", vec![field("ConfigMap", "data.size"), field("Db", "spec.defaulted")], 2),
             ("a1 a2", vec![field("Db", "spec.defaulted")], 0),

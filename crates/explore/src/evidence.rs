@@ -246,7 +246,17 @@ fn is_failing(object: &Object) -> bool {
 fn is_verdict(path: &str) -> bool {
     let key = path.split('.').nth(2).unwrap_or_default();
     let is_bare_problem = matches!(&Vec::from_iter(topic(key))[..], [word] if PROBLEMS.contains(&word.as_str()));
-    is_within(path, ".status") && (key == "conditions" || reports_readiness(path) || is_phase(path) || is_bare_problem)
+    is_within(path, ".status")
+        && (key == "conditions"
+            || condition_type(path).is_some()
+            || reports_readiness(path)
+            || is_phase(path)
+            || is_bare_problem)
+}
+
+/// Returns the type of the condition at a path in a status. A route of Gateway API has a list of them for each parent.
+pub(crate) fn condition_type(path: &str) -> Option<&str> {
+    Some(path.split_once(".conditions.")?.1)
 }
 
 fn reports_readiness(path: &str) -> bool {
@@ -291,7 +301,7 @@ fn signal(id: &Id, object: Option<&Object>, path: &str, value: &Value) -> Signal
     let names_problem = subjects.iter().any(|word| PROBLEMS.contains(&word.trim_end_matches('s')));
     let names_goal = subjects.iter().any(|word| GOALS.iter().any(|goal| word.starts_with(goal)));
     match name {
-        _ if name.starts_with(".conditions.") && is_empty => Signal::Nothing,
+        _ if condition_type(name).is_some() && is_empty => Signal::Nothing,
         _ if reports_readiness(path) && is_halted => Signal::Problem,
         _ if is_phase(path) && names_failure(text(value)) => Signal::Problem,
         _ if (is_idle(id, name, value) || is_false && is_switched_off(reason))
@@ -341,7 +351,7 @@ fn names_failure(text: &str) -> bool {
 /// decides: `lastError` and `errorMessage` are errors, but `errorPage` is a page. A boolean such as `failOnError` is a
 /// setting for the case that follows "on", and has no subject.
 fn subjects(name: &str, value: &Value) -> Vec<String> {
-    if let Some(condition) = name.strip_prefix(".conditions.") {
+    if let Some(condition) = condition_type(name) {
         return words(condition).collect();
     }
     let is_setting = |key: &str| *value == true && words(key).any(|word| word == "on");
@@ -368,6 +378,19 @@ mod tests {
     use super::*;
     use crate::state::Rules;
     use serde_json::json;
+
+    #[test]
+    fn a_nested_condition_reports_a_failure_too() {
+        for (condition, status, is_failed) in
+            [("Accepted", "False", true), ("Accepted", "True", false), ("Ready", "Unknown", false)]
+        {
+            let parents = json!([{"conditions": [{"type": condition, "status": status}]}]);
+            let route = json!({"apiVersion": "a.io/v1", "kind": "Route", "metadata": {"name": "a"}, "status": {"parents": parents}});
+            let states =
+                [Checkpoint { objects: vec![Rules::default().reduce(route).unwrap().into()], ..Checkpoint::default() }];
+            assert_eq!(never_ready(&states, Strictness::Strict).len(), usize::from(is_failed), "{condition} {status}");
+        }
+    }
 
     #[test]
     fn only_a_new_problem_of_its_owner_halts_an_object() {

@@ -4,7 +4,8 @@ use super::containers::UNMOUNTED;
 use super::holdings::{self, Asset, Holder, Holdings, Place, Stored};
 use super::values::{Catalog, Origin};
 use super::{Intent, Loss, Period};
-use crate::state::{DataFields, Id, Object, Version, is_within};
+use crate::differences::may_concern;
+use crate::state::{Checkpoint, DataFields, Id, Object, Version, is_within};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -21,8 +22,8 @@ pub(super) struct Ledger<'a> {
     released: BTreeSet<Asset<'a>>,
     tenures: BTreeMap<(Holder<'a>, Asset<'a>), Tenure<'a>>,
     now: Moment,
-    /// The objects at the end of the previous period.
-    previous: &'a [Arc<Object>],
+    /// The state at the end of the previous period.
+    previous: Option<&'a Checkpoint>,
 }
 
 struct Creation<'a> {
@@ -55,7 +56,7 @@ impl<'a> Ledger<'a> {
             }
         }
         let (objects, creations, released, tenures) = Default::default();
-        Ledger { catalog, objects, creations, released, tenures, now: 0, previous: &[] }
+        Ledger { catalog, objects, creations, released, tenures, now: 0, previous: None }
     }
 
     /// Takes the next period, and returns its losses.
@@ -82,7 +83,7 @@ impl<'a> Ledger<'a> {
         let holdings = holdings::of(&self.objects);
         self.record(&holdings);
         let losses = self.settle(period, start, &holdings);
-        self.previous = &period.end.objects;
+        self.previous = Some(period.end);
         losses
     }
 
@@ -127,7 +128,7 @@ impl<'a> Ledger<'a> {
             let is_reissued = period.intent == Intent::Start && tenure.place.object.exact.is_for_tls(tenure.place.path);
             let is_data = self.is_data(asset) && !is_reissued;
             let successor = self.successor(key, tenure, period, holdings).filter(|_| !is_given_up);
-            let is_required = is_wide && self.is_required(key, tenure, period.intent, start);
+            let is_required = is_wide && self.is_required(key, tenure, period, start);
             if is_data && (successor.is_some() || is_required) {
                 // The holders of one asset are in order, and each of its objects is named only once.
                 if lost.insert((asset, &tenure.place.object.uid)) {
@@ -160,12 +161,32 @@ impl<'a> Ledger<'a> {
     }
 
     /// Returns whether an asset has to stay even if nothing takes its place.
-    fn is_required(&self, key: (Holder<'a>, Asset<'a>), tenure: &Tenure<'a>, intent: Intent, start: Moment) -> bool {
+    fn is_required(
+        &self,
+        key: (Holder<'a>, Asset<'a>),
+        tenure: &Tenure<'a>,
+        period: &Period<'a>,
+        start: Moment,
+    ) -> bool {
         match key {
             (Holder::Cluster, asset) if self.is_provided(asset) => true,
             (_, Asset::Value(index)) if self.catalog.get(index).is_record => false,
-            _ => matches!(intent, Intent::Start | Intent::Addition) && tenure.confirmed == start,
+            _ if tenure.confirmed != start => false,
+            (Holder::Cluster, Asset::Content { .. }) if self.is_of_bystander(&tenure.place.object.id, period) => true,
+            _ => matches!(period.intent, Intent::Start | Intent::Addition),
         }
+    }
+
+    /// Returns whether an object belongs to a custom resource, but to none that the user has written in a period.
+    fn is_of_bystander(&self, object: &Id, period: &Period<'a>) -> bool {
+        let versions = period.end.versions.iter().map(|version| &version.object);
+        let written = Vec::from_iter(versions.filter(|it| period.is_by_user(it)).map(|it| &it.id));
+        // A deleted Namespace or CRD takes the resources with it.
+        let has_only_resources = !written.is_empty() && written.iter().all(|id| id.builtin_kind().is_empty());
+        let Some(state) = self.previous.filter(|_| has_only_resources) else { return false };
+        // An earlier deletion may have waited for this step.
+        let terminating = state.objects.iter().filter(|it| it.is_terminating()).map(|it| &it.id);
+        !written.into_iter().chain(terminating).any(|id| may_concern(state, object, id))
     }
 
     /// Returns the place of an asset that a holder has got instead of another, unless the user has chosen that.
@@ -181,7 +202,8 @@ impl<'a> Ledger<'a> {
                 let current = &period.end.objects;
                 old != new
                     && (is_named(new, words, current)
-                        || (is_named(old, words, self.previous) && !is_named(old, words, current)))
+                        || (self.previous.is_some_and(|it| is_named(old, words, &it.objects))
+                            && !is_named(old, words, current)))
             };
             let (old_object, new_object) = (&tenure.place.object.id, &place.object.id);
             match (old, new) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// Builds an object from `NAME=TEXT`. The first letter of the name selects its kind, and `#` is a seeded password.
 ///
 /// - `s`: a Secret with the keys of `KEY:VALUE,...`.
-/// - `c`: a claim, whose text is its data source or `volume:NAME`.
+/// - `c`: a claim, whose text is its data source, `volume:NAME` or `owner:NAME`.
 /// - `r`: a custom resource with the fields of `spec.KEY:VALUE,status.KEY:VALUE`.
 /// - `w` and `j`: a Deployment and a Job, with `+` between containers. A container lists `SECRET[/KEY]` and
 ///   `CLAIM[/SUBPATH]`, and is an init container if it starts with `init`.
@@ -19,6 +19,10 @@ fn object(name: &str, text: &str, seed: u8) -> Value {
         "s" => {
             let data = Value::from_iter(pairs().map(|(key, value)| (key, BASE64_STANDARD.encode(value))));
             json!({"kind": "Secret", "data": data})
+        }
+        "c" if let Some(owner) = text.strip_prefix("owner:") => {
+            let metadata = json!({"name": name, "ownerReferences": [{"kind": "Db", "name": owner}]});
+            return json!({"kind": "PersistentVolumeClaim", "metadata": metadata});
         }
         "c" if text.contains(':') => json!({"kind": "PersistentVolumeClaim", "spec": {"volumeName": text[7..]}}),
         "c" => json!({"kind": "PersistentVolumeClaim", "spec": {"dataSource": {"name": text}}}),
@@ -107,6 +111,17 @@ fn expect(cases: &[(&str, &str)]) {
     for (script, expected) in cases {
         assert_eq!(losses_of(script, usize::MAX).join("; "), *expected, "{script}");
     }
+}
+
+#[test]
+fn a_step_for_one_resource_must_not_delete_the_claim_of_another() {
+    expect(&[
+        ("add !r1 !r2 c=owner:r1 | delete !-r2 -c", "c is deleted"),
+        ("add !r1 !r2 c=owner:r1 | edit !r2=spec.size:2 -c", "c is deleted"),
+        ("add !r1 !r2 c=owner:r1 | delete !-r1 -c", ""),
+        ("add !r1 !r2 c=owner:r1 | edit !r1=spec.size:2 -c", ""),
+        ("add !r1 !r2 c | delete !-r2 -c", ""),
+    ]);
 }
 
 #[test]
