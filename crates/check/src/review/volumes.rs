@@ -59,6 +59,8 @@ struct Mount {
 struct Container {
     /// The names of its workload and of itself.
     name: [String; 2],
+    /// Whether it belongs to a Job or a CronJob.
+    is_task: bool,
     mounts: Vec<Mount>,
     image: String,
     /// The paths in its settings, such as the value of `PGDATA`.
@@ -179,6 +181,11 @@ impl Container {
             .then(|| format!("the container's settings may move its data within or out of {}", mount.path.display()))
     }
 
+    /// Returns the name of its image, without the registry and the version.
+    fn program(&self) -> &str {
+        self.image.rsplit('/').next().and_then(|name| name.split([':', '@']).next()).unwrap_or_default()
+    }
+
     fn mount_at(&self, path: &Path) -> Option<&Mount> {
         self.mounts.iter().filter(|mount| path.starts_with(&mount.path)).max_by_key(|mount| &mount.path)
     }
@@ -197,12 +204,24 @@ impl Volumes {
         mounts.filter(|(_, mount)| mount.is_writable && mount.is_lasting())
     }
 
-    /// Returns the current version of a container, or else the added containers, any of which may replace it.
+    /// Returns the current version of a container, or else the most similar of the added ones, any of which may replace it.
+    /// Another one, such as a backup, proves nothing by finding the data.
     fn heirs<'c>(&self, container: &Container, after: &[&'c Container]) -> Vec<&'c Container> {
-        match after.iter().find(|new| new.name == container.name) {
-            Some(new) => vec![new],
-            None => after.iter().copied().filter(|new| self.containers.iter().all(|it| it.name != new.name)).collect(),
+        if let Some(new) = after.iter().find(|new| new.name == container.name) {
+            return vec![new];
         }
+        let likeness = |new: &Container| {
+            let stores_data = new.mounts.iter().any(|mount| mount.is_writable && mount.is_lasting());
+            (
+                new.is_task == container.is_task,
+                new.program() == container.program(),
+                new.name[1] == container.name[1],
+                stores_data,
+            )
+        };
+        let added = after.iter().copied().filter(|new| self.containers.iter().all(|it| it.name != new.name));
+        let best = added.clone().map(likeness).max();
+        added.filter(|new| Some(likeness(new)) == best).collect()
     }
 
     /// Returns the volumes of each entry of a revision.
@@ -300,6 +319,7 @@ fn containers<'a>(
 ) -> Vec<Container> {
     let in_pod = |container: &Value, mounts, locations| Container {
         name: [workload.name(), text(container, &["name"])].map(str::to_owned),
+        is_task: type_of(workload).0 == "batch",
         mounts,
         image: text(container, &["image"]).to_owned(),
         locations,

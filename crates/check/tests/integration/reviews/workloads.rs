@@ -513,6 +513,35 @@ fn a_replacement_must_find_the_data_although_a_backup_does() {
 }
 
 #[test]
+fn only_the_most_similar_container_replaces_a_removed_one() {
+    let workload = |kind: &str, name: &str, image: &str, claim: &str, more: &str| {
+        let pod = format!(
+            "containers: [{{name: {name}, image: '{image}', volumeMounts: [{{name: a, mountPath: /data, {more}}}]}}],
+            volumes: [{{name: a, persistentVolumeClaim: {{claimName: {claim}}}}}]"
+        );
+        let template = if kind == "Job" {
+            JOB.replace("migrate", name)
+        } else {
+            DEPLOYMENT.replace("name: web}", &format!("name: {name}}}"))
+        };
+        let (start, _) = template.split_once("containers").unwrap();
+        format!("{start}{pod}}}}}{}\n---\n", if kind == "Job" { "}" } else { "" })
+    };
+    let old = workload("Deployment", "wiki", "wiki:1", "data", "");
+    for (image, other) in [
+        ("wiki:2", workload("Deployment", "backup", "restic", "data", "")),
+        ("docs:1", workload("Deployment", "backup", "restic", "data", "readOnly: true")),
+        ("docs:1", workload("Job", "backup", "wiki:1", "data", "")),
+    ] {
+        for (claim, is_left) in [("empty", true), ("data", false)] {
+            let report = edit(APPLICATION, &old, &(workload("Deployment", "docs", image, claim, "") + &other));
+            expect(&report, LEFT, is_left);
+            expect(&report, r#""severity":"error""#, false);
+        }
+    }
+}
+
+#[test]
 fn a_reader_leaves_no_data_behind() {
     let old = deployment(CLAIM_VOLUME, "", "").replace("/data}", "/data, readOnly: true}");
     expect(&edit(APPLICATION, &old, &old.replace("/data", "/source")), LEFT, false);
