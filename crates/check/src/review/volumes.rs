@@ -117,15 +117,29 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
         Some(workload.manifest.finding(Diagnostic::new(severity, "", message)))
     };
 
-    let mut findings = Vec::new();
+    let pairs = || review.new.entries.iter().zip(&current).zip(&review.pairing.previous);
+    // Each added container, and whether its whole workload is new.
     let mut added = Vec::new();
-    for ((new, after), position) in review.new.entries.iter().zip(&current).zip(&review.pairing.previous) {
+    for ((new, after), position) in pairs() {
+        let is_new =
+            |it: &&Container| position.is_none_or(|old| previous[old].containers.iter().all(|own| own.name != it.name));
+        added.extend(after.containers.iter().filter(is_new).map(|it| (&new.deployer.site, it, position.is_none())));
+    }
+    // Only its likeness shows that a container has moved into or out of a workload that stays.
+    let successors = |site: &Site, before: &Volumes, is_removed: bool| {
+        let in_site = added.iter().filter(|(other, ..)| *other == site);
+        let found = in_site.filter(|(_, new, is_whole)| {
+            is_removed && *is_whole || before.containers.iter().any(|old| old.resembles(new))
+        });
+        Vec::from_iter(found.map(|(_, container, _)| *container))
+    };
+
+    let mut findings = Vec::new();
+    for ((new, after), position) in pairs().filter(|((new, _), _)| !review.renderings.is_unknown(new)) {
+        let Some(before) = position.map(|old| &previous[old]) else { continue };
         let site = &new.deployer.site;
-        match position {
-            Some(_) if review.renderings.is_unknown(new) => {}
-            Some(old) => findings.extend(warning(new, site, &previous[*old], &Vec::from_iter(&after.containers))),
-            None => added.extend(after.containers.iter().map(|container| (site, container))),
-        }
+        let after = Vec::from_iter(after.containers.iter().chain(successors(site, before, false)));
+        findings.extend(warning(new, site, before, &after));
     }
     let has_additions = changes.iter().any(|change| change.action == Action::Add);
     // An orphan keeps its claims, which matters only if something replaces it.
@@ -133,8 +147,7 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
     // A Job has usually finished, so its removal changes no mount.
     for (position, old) in review.pairing.removed(review.old).filter(|(_, old)| old.manifest.kind() != "Job") {
         let site = review.pairing.site(old.deployer);
-        let after = Vec::from_iter(added.iter().filter(|(other, _)| *other == site).map(|(_, container)| *container));
-        let finding = warning(old, site, &previous[position], &after);
+        let finding = warning(old, site, &previous[position], &successors(site, &previous[position], true));
         findings.extend(finding.filter(|_| changes_of(changes, site, old.manifest.qualified_name()).any(ends)));
     }
     findings
@@ -181,6 +194,11 @@ impl Container {
             .then(|| format!("the container's settings may move its data within or out of {}", mount.path.display()))
     }
 
+    /// Returns whether another container has its program or its name.
+    fn resembles(&self, other: &Container) -> bool {
+        self.is_task == other.is_task && (self.program() == other.program() || self.name[1] == other.name[1])
+    }
+
     /// Returns the name of its image, without the registry and the version.
     fn program(&self) -> &str {
         self.image.rsplit('/').next().and_then(|name| name.split([':', '@']).next()).unwrap_or_default()
@@ -207,7 +225,7 @@ impl Volumes {
     /// Returns the current version of a container, or else the most similar of the added ones, any of which may replace it.
     /// Another one, such as a backup, proves nothing by finding the data.
     fn heirs<'c>(&self, container: &Container, after: &[&'c Container]) -> Vec<&'c Container> {
-        if let Some(new) = after.iter().find(|new| new.name == container.name) {
+        if let Some(new) = after.iter().find(|new| new.name == container.name && new.is_task == container.is_task) {
             return vec![new];
         }
         let likeness = |new: &Container| {

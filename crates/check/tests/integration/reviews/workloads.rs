@@ -542,6 +542,24 @@ fn only_the_most_similar_container_replaces_a_removed_one() {
 }
 
 #[test]
+fn a_container_is_followed_into_and_out_of_a_workload_that_stays() {
+    let postgres =
+        |more: &str| format!("{{name: pg, image: 'postgres:17', volumeMounts: [{{name: v, mountPath: /pg, {more}}}]}}");
+    let web = deployment(CLAIM_VOLUME, "", "");
+    let joined = |more: &str| web.replace("containers: [", &format!("containers: [{}, ", postgres(more)));
+    let split = |more: &str| {
+        let own = web
+            .replace("name: db}", "name: orders}")
+            .replace("{name: a, image: db, volumeMounts: [{name: v, mountPath: /data}], }", &postgres(more));
+        format!("{web}---\n{own}")
+    };
+    for (more, is_left) in [("subPath: pg", false), ("", true)] {
+        expect(&edit(APPLICATION, &joined("subPath: pg"), &split(more)), LEFT, is_left);
+        expect(&edit(APPLICATION, &split("subPath: pg"), &joined(more)), LEFT, is_left);
+    }
+}
+
+#[test]
 fn a_reader_leaves_no_data_behind() {
     let old = deployment(CLAIM_VOLUME, "", "").replace("/data}", "/data, readOnly: true}");
     expect(&edit(APPLICATION, &old, &old.replace("/data", "/source")), LEFT, false);
