@@ -5,7 +5,7 @@ use super::volumes;
 use crate::input::{is_namespaced, type_of};
 use crate::inventory::{Entry, Operation};
 use crate::platform;
-use crate::repository::fields::{entries, list, nodes, text};
+use crate::repository::fields::{entries, is_true, list, nodes, text};
 use crate::repository::{deploying_tool, is_filled_by_controller, is_generator};
 use crate::unknown::{contains_placeholder, mark_outdated, may_be};
 use keeper::ObjectKey;
@@ -299,7 +299,10 @@ pub(super) fn of_scaling<'a>(
         (replicas, replicas)
     });
     let takes_over = new_range.is_none() || count(old, "replicas") != count(new, "replicas");
-    let is_reset = takes_over && count(new, "replicas").is_some_and(|replicas| replicas < old_max);
+    // KEDA can restore the number from before its time, which is 1 by default.
+    let restores = |old: &Value| is_true(old, &["spec", "advanced", "restoreToOriginalReplicaCount"]);
+    let target = count(new, "replicas").or(autoscalers[0].is_some_and(restores).then_some(1));
+    let is_reset = takes_over && target.is_some_and(|replicas| replicas < old_max);
     let is_shrunk = !before.is_empty() && (after.start > before.start || after.end < before.end);
     let cause = match new_range {
         _ if is_shrunk || is_reset => "it is scaled down",

@@ -1,5 +1,6 @@
 //! Reads the settings with which a container can select its data: its command, its environment and its files.
 
+use crate::input::type_of;
 use crate::repository::fields::{entries, given, list, text};
 use object::{Value, json};
 use std::collections::BTreeMap;
@@ -21,6 +22,8 @@ pub(super) struct Settings {
     environment: BTreeMap<String, String>,
     /// Its command line, its working directory and the files of its ConfigMaps, by name.
     texts: Vec<(String, String)>,
+    /// The items of its command line.
+    arguments: Vec<String>,
     working_directory: PathBuf,
 }
 
@@ -44,6 +47,7 @@ impl Settings {
         let mut settings = Settings {
             environment: BTreeMap::new(),
             texts: Vec::new(),
+            arguments: Vec::new(),
             working_directory: text(container, &["workingDir"]).into(),
         };
         for source in list(container, &["envFrom"]) {
@@ -58,15 +62,15 @@ impl Settings {
                 Some(source) => {
                     let [name, key] = ["name", "key"].map(|field| text(source, &["configMapKeyRef", field]));
                     let stored = data(name).find(|(other, _)| *other == key).map(|(_, value)| text(value, &[]));
-                    let value = stored.or_else(|| pod_field(workload, text(source, &["fieldRef", "fieldPath"])));
-                    value.map_or_else(|| json::to_string(source), str::to_owned)
+                    let of_pod = || pod_field(workload, text(source, &["fieldRef", "fieldPath"]));
+                    stored.map(str::to_owned).or_else(of_pod).unwrap_or_else(|| json::to_string(source))
                 }
             };
             settings.environment.insert(text(variable, &["name"]).to_owned(), value);
         }
         let words = list(container, &["command"]).iter().chain(list(container, &["args"]));
-        let command = Vec::from_iter(words.map(|word| settings.expand(text(word, &[])))).join(" ");
-        settings.texts.push(("args".to_owned(), command));
+        settings.arguments = Vec::from_iter(words.map(|word| settings.expand(text(word, &[]))));
+        settings.texts.push(("args".to_owned(), settings.arguments.join(" ")));
         settings.texts.push(("workingDir".to_owned(), text(container, &["workingDir"]).to_owned()));
         for mount in list(container, &["volumeMounts"]) {
             let volumes = list(spec, &["volumes"]).iter().filter(|it| it.get("name") == mount.get("name"));
@@ -101,7 +105,7 @@ impl Settings {
         let mut locations = Vec::new();
         for (name, text) in self.environment.iter().chain(self.texts.iter().map(|(name, text)| (name, text))) {
             for line in text.lines().filter(|line| !COMMENTS.iter().any(|start| line.trim_start().starts_with(start))) {
-                let words = line.split(|c: char| !c.is_alphanumeric() && !"/._-".contains(c));
+                let words = line.split(is_separator);
                 let mut previous = "";
                 for word in words.filter(|word| !word.is_empty()) {
                     let setting = if word == line { name } else { previous };
@@ -115,6 +119,13 @@ impl Settings {
                     previous = if path_in(word).is_none() && !word.starts_with("//") { word } else { "" };
                 }
             }
+        }
+        // A variable or an argument can be one path, with any characters.
+        let arguments =
+            self.arguments.iter().map(|it| it.split_once('=').filter(|_| it.starts_with('-')).unwrap_or(("args", it)));
+        let values = self.environment.iter().map(|(name, value)| (name.as_str(), value.as_str())).chain(arguments);
+        for (name, path) in values.filter(|(_, value)| value.starts_with('/') && value.contains(is_separator)) {
+            locations.push(Location { name: [name.to_owned(), String::new()], path: path.into() });
         }
         locations
     }
@@ -147,6 +158,10 @@ fn file_names(source: &Value, key: &str, sub_path: &str, mount_path: &str) -> Ve
     paths.into_iter().filter_map(name).collect()
 }
 
+fn is_separator(character: char) -> bool {
+    !character.is_alphanumeric() && !"/._-".contains(character)
+}
+
 fn names_path(setting: &str) -> bool {
     let setting = setting.to_lowercase();
     PATH_ENDINGS.iter().any(|ending| setting.ends_with(ending))
@@ -163,14 +178,18 @@ fn path_in(word: &str) -> Option<&str> {
     }
 }
 
-/// Returns the value of a field of a workload's Pods, as the downward API names it. Their names start with its own.
-fn pod_field<'a>(workload: &'a Value, path: &str) -> Option<&'a str> {
+/// Returns the value of a field of a workload's first Pod, as the downward API names it.
+fn pod_field(workload: &Value, path: &str) -> Option<String> {
     let pod = workload.at(&["spec", "template"]).unwrap_or(workload);
-    match path.strip_prefix("metadata.")? {
-        key @ ("name" | "namespace") => given(workload, &["metadata", key]),
-        entry => {
+    let first = workload.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
+    match (path.strip_prefix("metadata.")?, type_of(workload).2) {
+        ("name", "Pod") => Some(workload.name().to_owned()),
+        ("name", "StatefulSet") => Some(format!("{}-{first}", workload.name())),
+        ("name", _) => Some(format!("{}-*", workload.name())),
+        ("namespace", _) => given(workload, &["metadata", "namespace"]).map(str::to_owned),
+        (entry, _) => {
             let (map, key) = entry.strip_suffix("']")?.split_once("['")?;
-            given(pod, &["metadata", map, key])
+            given(pod, &["metadata", map, key]).map(str::to_owned)
         }
     }
 }

@@ -67,6 +67,8 @@ struct Container {
     locations: Vec<Location>,
     /// The fields that select the node of its Pod.
     placement: [Option<Value>; 3],
+    /// Whether it runs on each of those nodes.
+    is_daemon: bool,
 }
 
 /// The storage of one entry. That of a KubeVela Application is in the objects that it renders.
@@ -136,10 +138,13 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
 
     let mut findings = Vec::new();
     for ((new, after), position) in pairs().filter(|((new, _), _)| !review.renderings.is_unknown(new)) {
-        let Some(before) = position.map(|old| &previous[old]) else { continue };
-        let site = &new.deployer.site;
+        let Some(old) = *position else { continue };
+        let (site, before) = (&new.deployer.site, &previous[old]);
         let after = Vec::from_iter(after.containers.iter().chain(successors(site, before, false)));
-        findings.extend(warning(new, site, before, &after));
+        // The message names a volume of the previous version.
+        let restore =
+            |it: Finding| Finding { message: review.old.entries[old].manifest.unknowns.restore(&it.message), ..it };
+        findings.extend(warning(new, site, before, &after).map(restore));
     }
     let has_additions = changes.iter().any(|change| change.action == Action::Add);
     // An orphan keeps its claims, which matters only if something replaces it.
@@ -174,7 +179,7 @@ impl Container {
         if let Some(path) = covering.chain([&mount.path]).find(|path| self.content(path) != heir.content(path)) {
             return Some(format!("{} shows other content", path.display()));
         }
-        if mount.is_on_node && self.placement != heir.placement {
+        if mount.is_on_node && (self.placement != heir.placement || self.is_daemon && !heir.is_daemon) {
             return Some("each node has its own copy, and the Pod may run on another node".to_owned());
         }
         if mount.replicas > 1 && heir.mount_at(&mount.path).is_some_and(|new| new.replicas == 0) {
@@ -337,6 +342,7 @@ fn containers<'a>(
 ) -> Vec<Container> {
     let in_pod = |container: &Value, mounts, locations| Container {
         name: [workload.name(), text(container, &["name"])].map(str::to_owned),
+        is_daemon: type_of(workload).2 == "DaemonSet",
         is_task: type_of(workload).0 == "batch",
         mounts,
         image: text(container, &["image"]).to_owned(),

@@ -80,6 +80,7 @@ fn an_autoscaler_can_scale_claims_away() {
     };
     let deleting = STATEFUL_SET.replace("${V}", "3");
     let retaining = deleting.replace("Delete", "Retain");
+    let unset = deleting.replace("  replicas: 3\n", "");
     for (sets, old, new, is_lost) in [
         ([&deleting; 2], String::new(), range(1, 5), true),
         ([&deleting; 2], String::new(), range(3, 5), false),
@@ -88,6 +89,13 @@ fn an_autoscaler_can_scale_claims_away() {
         ([&deleting; 2], range(3, 5), range(4, 6), false),
         ([&deleting; 2], range(1, 5), range(1, 5), false),
         ([&deleting; 2], range(3, 5), String::new(), true),
+        ([&unset; 2], range(3, 5), String::new(), false),
+        (
+            [&unset; 2],
+            autoscaler("keda.sh/v1alpha1\nkind: ScaledObject", "advanced: {restoreToOriginalReplicaCount: true}"),
+            String::new(),
+            true,
+        ),
         ([&retaining, &deleting], range(3, 5), range(3, 5), true),
         ([&retaining; 2], range(3, 5), range(1, 2), false),
     ] {

@@ -474,6 +474,42 @@ fn a_variable_is_followed_to_its_source() {
 }
 
 #[test]
+fn the_name_of_a_pod_depends_on_the_kind_of_its_workload() {
+    let name = "env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]";
+    let by_name = deployment(CLAIM_VOLUME, name, "").replace("/data}", "/data, subPathExpr: $(POD)}");
+    let set = by_name.replace("Deployment", "StatefulSet");
+    for (new, is_left) in [
+        (by_name.clone(), true),
+        (set.replace("  selector:", "  ordinals: {start: 1}\n  selector:"), true),
+        (set.replace("subPathExpr: $(POD)", "subPath: db"), true),
+        (by_name.replace("subPathExpr: $(POD)", "subPath: db-0"), false),
+    ] {
+        expect(&edit(APPLICATION, &set, &new), LEFT, is_left);
+    }
+}
+
+#[test]
+fn a_path_can_have_any_character() {
+    for setting in ["env: [{name: LIBRARY, value: 'PATH'}]", "args: ['--library=PATH']", "args: [server, 'PATH']"] {
+        let with = |path: &str| deployment(CLAIM_VOLUME, &setting.replace("PATH", path), "");
+        for [old, new] in
+            [["/data/My Books", "/data/My Films"], ["/data/pg@15", "/data/pg@16"], ["/data/{1...4}", "/data/{5...8}"]]
+        {
+            expect(&edit(APPLICATION, &with(old), &with(new)), LEFT, true);
+        }
+        expect(&edit(APPLICATION, &with("/tmp/a b"), &with("/tmp/a c")), LEFT, false);
+    }
+}
+
+#[test]
+fn one_pod_does_not_find_the_data_on_every_node() {
+    let single = deployment("hostPath: {path: /srv/db}", "", "");
+    let daemon = single.replace("Deployment", "DaemonSet");
+    expect(&edit(APPLICATION, &daemon, &single), LEFT, true);
+    expect(&edit(APPLICATION, &single, &daemon), LEFT, false);
+}
+
+#[test]
 fn one_claim_does_not_replace_those_of_several_replicas() {
     let set = database().replace("name: c,", "name: c, volumeMounts: [{name: d, mountPath: /data}],");
     let single = deployment("persistentVolumeClaim: {claimName: d-db-0}", "", "");
