@@ -81,8 +81,8 @@ struct Volumes {
 /// Returns the object of a kind that is in a workload's cluster and that satisfies a condition.
 type Find<'f, 'a> = &'f dyn Fn(&str, &dyn Fn(&Value) -> bool) -> Option<&'a Value>;
 
-/// Returns a warning for each workload that may no longer find its data after the change. The losses among `changes` have
-/// their own warnings.
+/// Returns a warning for each volume in which a workload may no longer find its data after the change. The losses among
+/// `changes` have their own warnings.
 pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
     let previous = Volumes::of_all(review, review.old.entries, Renderings::before);
     let current = Volumes::of_all(review, review.new.entries, Renderings::after);
@@ -99,24 +99,27 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
         let mounts = after.containers.iter().flat_map(|container| &container.mounts);
         mounts.for_each(|mount| mounted.entry((&new.deployer.site, &mount.storage)).or_default().push(new.deployer));
     }
-    let warning = |workload: &Entry, site: &Site, before: &Volumes, after: &[&Container]| {
-        let mut mounts = before.data().filter(|(_, mount)| !reported.contains(&(site, &mount.storage)));
-        let (mount, cause) = mounts.find_map(|(container, mount)| {
+    let warnings = |workload: &Entry, site: &Site, before: &Volumes, after: &[&Container]| {
+        let mounts = before.data().filter(|(_, mount)| !reported.contains(&(site, &mount.storage)));
+        let left = mounts.filter_map(|(container, mount)| {
             let heirs = before.heirs(container, after);
             let causes: Option<Vec<String>> = heirs.iter().map(|heir| container.difference(mount, heir)).collect();
             let mut users = mounted.get(&(site, &mount.storage)).into_iter().flatten();
             let is_unused = !users.any(|user| user.stands_in_for(workload.deployer));
             Some((mount, causes?.pop().or(is_unused.then(|| "no workload mounts it any more".to_owned()))?))
-        })?;
-        let volume = match &mount.storage {
-            Storage::Claim(_, name) => format!("claim {name}"),
-            _ => format!("previous volume {}", mount.volume),
-        };
-        let doubt = super::uncompared::unreached_suffix(workload.deployer);
-        let message = format!("its data is left behind in the {volume}, unless it has been moved: {cause}{doubt}");
-        let is_accepted = is_accepted(review.settings, workload.manifest, site);
-        let severity = if is_accepted { Severity::Note } else { Severity::Warning };
-        Some(workload.manifest.finding(Diagnostic::new(severity, "", message)))
+        });
+        let mut named = HashSet::new();
+        Vec::from_iter(left.filter(|(mount, _)| named.insert(&mount.storage)).map(|(mount, cause)| {
+            let volume = match &mount.storage {
+                Storage::Claim(_, name) => format!("claim {name}"),
+                _ => format!("previous volume {}", mount.volume),
+            };
+            let doubt = super::uncompared::unreached_suffix(workload.deployer);
+            let message = format!("its data is left behind in the {volume}, unless it has been moved: {cause}{doubt}");
+            let is_accepted = is_accepted(review.settings, workload.manifest, site);
+            let severity = if is_accepted { Severity::Note } else { Severity::Warning };
+            workload.manifest.finding(Diagnostic::new(severity, "", message))
+        }))
     };
 
     let pairs = || review.new.entries.iter().zip(&current).zip(&review.pairing.previous);
@@ -144,7 +147,7 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
         // The message names a volume of the previous version.
         let restore =
             |it: Finding| Finding { message: review.old.entries[old].manifest.unknowns.restore(&it.message), ..it };
-        findings.extend(warning(new, site, before, &after).map(restore));
+        findings.extend(warnings(new, site, before, &after).into_iter().map(restore));
     }
     let has_additions = changes.iter().any(|change| change.action == Action::Add);
     // An orphan keeps its claims, which matters only if something replaces it.
@@ -152,8 +155,10 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
     // A Job has usually finished, so its removal changes no mount.
     for (position, old) in review.pairing.removed(review.old).filter(|(_, old)| old.manifest.kind() != "Job") {
         let site = review.pairing.site(old.deployer);
-        let finding = warning(old, site, &previous[position], &successors(site, &previous[position], true));
-        findings.extend(finding.filter(|_| changes_of(changes, site, old.manifest.qualified_name()).any(ends)));
+        let found = warnings(old, site, &previous[position], &successors(site, &previous[position], true));
+        if !found.is_empty() && changes_of(changes, site, old.manifest.qualified_name()).any(ends) {
+            findings.extend(found);
+        }
     }
     findings
 }
@@ -377,9 +382,10 @@ fn containers<'a>(
 /// Returns whether a claim can bind a PersistentVolume that is a directory of any node that runs the Pod.
 fn may_bind_host_path(claim: &Value, volume: &Value) -> bool {
     let [class, wanted] = [volume, claim].map(|object| text(object, &["spec", "storageClassName"]));
+    let is_reserved = given(volume, &["spec", "claimRef", "name"]) == Some(claim.name());
     volume.at(&["spec", "hostPath"]).is_some()
         && volume.at(&["spec", "nodeAffinity"]).is_none()
-        && given(claim, &["spec", "volumeName"]).map_or(class == wanted, |name| name == volume.name())
+        && given(claim, &["spec", "volumeName"]).map_or(is_reserved || class == wanted, |name| name == volume.name())
 }
 
 /// Returns the storage of a volume that names no claim. Any type that is not known here may hold data.

@@ -518,15 +518,31 @@ fn one_claim_does_not_replace_those_of_several_replicas() {
 }
 
 #[test]
+fn each_claim_that_is_left_behind_is_named_once() {
+    let volumes = "volumes: [{name: v, persistentVolumeClaim: {claimName: cache}},
+        {name: w, persistentVolumeClaim: {claimName: orders}}], restartPolicy";
+    let mounts = "volumeMounts: [{name: v, mountPath: /v}, {name: w, mountPath: /w}, {name: w, mountPath: /x}], image";
+    let old = JOB.replace("restartPolicy", volumes).replace("image", mounts);
+    let report = edit(APPLICATION, &old, JOB);
+    for claim in ["cache", "orders"] {
+        assert_eq!(severities(&report, &format!("{LEFT} in the claim {claim},")), ["warning"], "{report}");
+    }
+}
+
+#[test]
 fn a_host_path_stays_on_its_node() {
     let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: v}, spec: {hostPath: {path: /srv}}}";
     let bound = format!("{CLAIM}---\n{volume}\n");
+    let of_other_class = bound.replace("hostPath", "storageClassName: manual, hostPath");
+    let reserved = of_other_class.replace("hostPath", "claimRef: {namespace: default, name: data}, hostPath");
     let affinity = "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution:
         {nodeSelectorTerms: [{matchExpressions: [{key: one, operator: Exists}]}]}}}";
     for (source, others, is_left) in [
         ("hostPath: {path: /srv}", CLAIM, true),
         ("hostPath: {path: /dev/dri}", CLAIM, false),
         (CLAIM_VOLUME, &bound, true),
+        (CLAIM_VOLUME, &reserved, true),
+        (CLAIM_VOLUME, &of_other_class, false),
         (CLAIM_VOLUME, CLAIM, false),
     ] {
         for placement in ["nodeName: one", "nodeSelector: {host: one}", affinity] {
