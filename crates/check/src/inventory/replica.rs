@@ -6,6 +6,11 @@ use crate::input::type_of;
 use crate::repository::fields::{entries, list};
 use object::{Map, Value};
 
+/// Returns the number with which the names of a StatefulSet's first Pod and of its claims end.
+pub(crate) fn first_ordinal(set: &Value) -> i64 {
+    set.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default()
+}
+
 /// Returns an added claim as a StatefulSet of the `old` revision has created it, if one has. It has only the fields of the
 /// spec that the claim sets too, because no deployer removes the others.
 pub(crate) fn existing_claim<'a>(old: Revision<'a>, pairing: &Pairing<'a>, added: &Entry) -> Option<Value> {
@@ -13,9 +18,9 @@ pub(crate) fn existing_claim<'a>(old: Revision<'a>, pairing: &Pairing<'a>, added
     let (prefix, ordinal) = claim.name().rsplit_once('-')?;
     let ordinal: i64 = ordinal.parse().ok()?;
     let has_replica = |set: &Value| {
-        let number = |path: &[&str]| set.at(path).and_then(Value::as_int);
-        let start = number(&["spec", "ordinals", "start"]).unwrap_or(0);
-        (start..start.saturating_add(number(&["spec", "replicas"]).unwrap_or(1))).contains(&ordinal)
+        let start = first_ordinal(set);
+        let replicas = set.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1);
+        (start..start.saturating_add(replicas)).contains(&ordinal)
     };
     let sets = old.entries.iter().filter(|Entry { manifest, deployer, .. }| {
         matches!(type_of(&manifest.value), ("apps", _, "StatefulSet"))

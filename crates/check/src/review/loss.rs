@@ -3,6 +3,7 @@
 use super::harmless::{self, STORAGE_KEYS};
 use super::volumes;
 use crate::input::{is_namespaced, type_of};
+use crate::inventory::replica::first_ordinal;
 use crate::inventory::{Entry, Operation};
 use crate::platform;
 use crate::repository::fields::{entries, is_true, list, nodes, text};
@@ -289,7 +290,7 @@ pub(super) fn of_scaling<'a>(
         return None;
     }
     let [before, after] = [old, new].map(|object| {
-        let start = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
+        let start = first_ordinal(object);
         start..start.saturating_add(count(object, "replicas").unwrap_or(1))
     });
     let autoscalers = autoscalers();

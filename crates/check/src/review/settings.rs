@@ -1,6 +1,7 @@
 //! Reads the settings with which a container can select its data: its command, its environment and its files.
 
 use crate::input::type_of;
+use crate::inventory::replica::first_ordinal;
 use crate::repository::fields::{entries, given, list, text};
 use object::{Value, json};
 use std::collections::BTreeMap;
@@ -181,10 +182,9 @@ fn path_in(word: &str) -> Option<&str> {
 /// Returns the value of a field of a workload's first Pod, as the downward API names it.
 fn pod_field(workload: &Value, path: &str) -> Option<String> {
     let pod = workload.at(&["spec", "template"]).unwrap_or(workload);
-    let first = workload.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
     match (path.strip_prefix("metadata.")?, type_of(workload).2) {
         ("name", "Pod") => Some(workload.name().to_owned()),
-        ("name", "StatefulSet") => Some(format!("{}-{first}", workload.name())),
+        ("name", "StatefulSet") => Some(format!("{}-{}", workload.name(), first_ordinal(workload))),
         ("name", _) => Some(format!("{}-*", workload.name())),
         ("namespace", _) => given(workload, &["metadata", "namespace"]).map(str::to_owned),
         (entry, _) => {

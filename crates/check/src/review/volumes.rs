@@ -10,6 +10,7 @@ use super::{Action, Change, Renderings, Review, is_accepted};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::{pod_spec_path, type_of};
+use crate::inventory::replica::first_ordinal;
 use crate::inventory::{Entry, Site};
 use crate::platform::Preview;
 use crate::repository::fields::{entries, given, is_true, list, text};
@@ -296,7 +297,7 @@ impl Volumes {
                 |claim: &Value| find("PersistentVolume", &|volume| may_bind_host_path(claim, volume)).is_some();
             let mut volumes = Vec::new();
             for template in list(object, &["spec", "volumeClaimTemplates"]) {
-                let ordinal = object.at(&["spec", "ordinals", "start"]).and_then(Value::as_int).unwrap_or_default();
+                let ordinal = first_ordinal(object);
                 let first = Storage::Claim(own.to_owned(), format!("{}-{}-{ordinal}", template.name(), object.name()));
                 let replicas = object.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(1).max(1);
                 volumes.push(Mount { replicas, ..Mount::unused(template.name(), first.clone(), is_on_node(template)) });
