@@ -16,6 +16,7 @@ use super::source_paths::GitSource;
 use super::{Build, Context, paths, understood, wildcard};
 use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
+use crate::input::files::KUSTOMIZATIONS;
 use crate::input::place::Fragment;
 use crate::input::{Manifest, file};
 use crate::inventory::Opaque;
@@ -306,18 +307,22 @@ impl Source<'_> {
         }
         build.uses_repository = true;
         build.doubt = build.doubt.max(self.context.names.is_guessed_root(root).then_some(Doubt::GuessedSource));
-        let missing = match explicit_types(self.value)[..] {
-            [tool @ "helm"] if !path.join("Chart.yaml").is_file() => Some((tool, "Chart.yaml")),
-            [tool @ "kustomize"] if kustomization_file(&path).is_none() => Some((tool, "kustomization")),
+        let (tool, marker) = tool_of(self.value, &path);
+        let missing = match tool {
+            "helm" if !path.join("Chart.yaml").is_file() => Some("Chart.yaml"),
+            "kustomize" if kustomization_file(&path).is_none() => Some("kustomization"),
             _ => None,
         };
-        if let Some((tool, file)) = missing {
-            let message = format!("these options make Argo CD run {tool}, but the path {written:?} has no {file}");
-            build.findings.push(self.owner.finding(Severity::Error, tool, message));
+        if let Some(file) = missing {
+            let (field, cause) = match marker {
+                Some(name) => ("path", format!("the name of the file {name} makes")),
+                None => (tool, "these options make".to_owned()),
+            };
+            let message = format!("{cause} Argo CD run {tool}, but the path {written:?} has no {file}");
+            build.findings.push(self.owner.finding(Severity::Error, field, message));
             return None;
         }
-        let has_kustomization = kustomization_file(&path).is_some() && self.value.get("helm").is_none();
-        if path.join("Chart.yaml").is_file() && !has_kustomization && !has_directory_type(self.value) {
+        if tool == "helm" {
             return self.release(Location::Local(path), root, build);
         }
         let names = &self.context.names;
@@ -375,9 +380,19 @@ impl Source<'_> {
     }
 }
 
-/// Returns whether the options of a source make Argo CD read plain files, even beside a kustomization or a chart.
-fn has_directory_type(source: &Value) -> bool {
-    explicit_types(source) == ["directory"]
+/// Returns the type of a source that reads a directory, and the name of the file that selects it if no option does.
+/// Of several such files, the last one decides.
+fn tool_of(source: &Value, directory: &Path) -> (&'static str, Option<String>) {
+    if let [tool] = explicit_types(source)[..] {
+        return (tool, None);
+    }
+    let detect = |file: &PathBuf| {
+        let name = file.file_name()?.to_str()?;
+        let tool = if KUSTOMIZATIONS.contains(&name) { "kustomize" } else { "helm" };
+        let is_marker = KUSTOMIZATIONS.contains(&name) || name.ends_with("Chart.yaml");
+        (is_marker && file.is_file()).then(|| (tool, Some(name.to_owned())))
+    };
+    paths::children(directory).iter().rev().find_map(detect).unwrap_or(("directory", None))
 }
 
 /// Returns the types that the options of a source select. Argo CD drops a section whose options are all empty.
@@ -406,7 +421,7 @@ fn image(text: &str) -> Map {
 impl Directory {
     /// Returns whether Argo CD applies its files as they are written.
     pub fn is_plain(&self) -> bool {
-        has_directory_type(&self.source) || kustomization_file(&self.path).is_none()
+        explicit_types(&self.source) == ["directory"] || kustomization_file(&self.path).is_none()
     }
 
     /// Returns the fields that Argo CD adds to the directory's kustomization, if there are any.

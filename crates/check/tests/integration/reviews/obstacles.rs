@@ -122,6 +122,23 @@ fn a_new_namespace_must_be_created() {
 }
 
 #[test]
+fn a_file_that_is_named_like_a_chart_selects_helm() {
+    let plain = with_options("directory: {recurse: true}");
+    for (application, file, is_rejected) in [
+        (APPLICATION, "apps/HelmChart.yaml", true),
+        (APPLICATION, "apps/helm-chart.yaml", false),
+        (&plain, "apps/HelmChart.yaml", false),
+    ] {
+        let report = review(&[("shop.yaml", application), ("apps/a.yaml", CLAIM)], &[(file, CONFIG_MAP)]);
+        assert_eq!(
+            severities(&report, "has no Chart.yaml"),
+            Vec::from_iter(is_rejected.then_some("error")),
+            "{report}"
+        );
+    }
+}
+
+#[test]
 fn the_options_of_a_source_must_fit_its_files() {
     let files = [("shop.yaml", APPLICATION), ("apps/a.yaml", CLAIM)];
     let with = |options| review(&files, &[("shop.yaml", &APPLICATION.replace("apps", &format!("apps, {options}")))]);
