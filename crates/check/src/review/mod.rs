@@ -21,7 +21,6 @@ mod public;
 mod readers;
 mod rendered;
 mod renderings;
-mod settings;
 mod uncompared;
 mod unrelated;
 mod values;

@@ -390,7 +390,14 @@ fn the_settings_of_a_container_select_its_data() {
         ("", "env: [{name: PGDATA, value: /pg/18}]", true),
         ("", "env: [{name: DATABASE_URL, value: 'sqlite:////tmp/a.db'}]", true),
         ("", "env: [{name: DATABASE_URL, value: 'file:/tmp/a.db'}]", true),
-        ("", "env: [{name: HEALTH, value: /ready}, {name: DB_URL, value: 'pg://db/shop'}]", false),
+        ("", "env: [{name: BASE_URL, value: /shop}, {name: DB_URL, value: 'pg://a:b@db/shop'}]", false),
+        ("", "env: [{name: UPLOAD_LOCATION, value: /library}]", true),
+        ("", "args: [--wal, /wal]", true),
+        ("", "args: [--log=/dev/stdout], env: [{name: DB_PASSWORD, value: /a/b}, {name: TZ, value: Asia/Baku}]", false),
+        ("workingDir: /data, env: [{name: TZ, value: Asia/Baku}]", "workingDir: /data", false),
+        ("workingDir: /data, args: [serve, shop/a]", "workingDir: /data, args: [serve, shop/b]", true),
+        ("args: [./data/a]", "args: [./data/b]", true),
+        ("args: [-c, /etc/a.conf]", "args: [-c, /etc/b.conf]", true),
         (
             "env: [{name: V, value: '15'}], args: [/data/$(V)]",
             "env: [{name: V, value: '16'}], args: [/data/$(V)]",
@@ -429,6 +436,10 @@ fn a_custom_resource_can_pass_a_claim_on_to_its_pods() {
     let volumes = format!("volumes: [{{name: v, {CLAIM_VOLUME}}}]");
     for (spec, is_left) in [(String::new(), true), (format!("{volumes}, retention: 9d"), false)] {
         expect(&edit(APPLICATION, &prometheus(&volumes), &prometheus(&spec)), LEFT, is_left);
+    }
+    let mounted = prometheus(&format!("{volumes}, volumeMounts: [{{name: v, mountPath: /v}}], retention: 1d"));
+    for (from, to, is_left) in [("/v}", "/w}", true), ("/v}", "/v, subPath: a}", true), ("1d", "9d", false)] {
+        expect(&edit(APPLICATION, &mounted, &mounted.replace(from, to)), LEFT, is_left);
     }
 }
 
@@ -559,9 +570,118 @@ fn a_replacement_must_find_the_data_although_a_backup_does() {
     let backup = format!("{CLAIM}---\n{}---\n", mounting_job("backup", "data"));
     let old = deployment(CLAIM_VOLUME, "", "");
     let renamed = old.replace("name: db", "name: orders");
-    for (new, is_left) in [(&*renamed, false), (&renamed.replace("/data", "/date"), true), (CONFIG_MAP, false)] {
+    for (new, is_left) in [(&*renamed, false), (&renamed.replace("/data", "/date"), true), (CONFIG_MAP, true)] {
         expect(&edit(APPLICATION, &format!("{backup}{old}"), &format!("{backup}{new}")), LEFT, is_left);
     }
+}
+
+#[test]
+fn a_removed_workload_may_share_its_data() {
+    let old = deployment(CLAIM_VOLUME, "", "");
+    let twin = old.replace("name: db", "name: twin");
+    let other = twin.replace("image: db", "image: other");
+    for (remaining, added, is_left) in [
+        (other.clone(), "", false),
+        (other.clone(), CONFIG_MAP, true),
+        (twin, CONFIG_MAP, false),
+        (other.replace("/data}", "/data, readOnly: true}"), "", true),
+        (other.replace("/data}", "/data, subPath: other}"), "", true),
+        (other.replace("  selector:", "  replicas: 0\n  selector:"), "", true),
+    ] {
+        let report = edit(APPLICATION, &format!("{remaining}---\n{old}"), &format!("{remaining}---\n{added}"));
+        expect(&report, LEFT, is_left);
+    }
+}
+
+#[test]
+fn a_stopped_workload_is_compared_with_its_replacement() {
+    let old = deployment(CLAIM_VOLUME, "", "");
+    let stopped = old.replace("  selector:", "  replicas: 0\n  selector:");
+    let next = old.replace("name: db", "name: next");
+    for (added, is_left) in [(next.replace(": data", ": empty"), true), (next, false), (DEPLOYMENT.to_owned(), false)] {
+        expect(&edit(APPLICATION, &old, &format!("{stopped}---\n{added}")), LEFT, is_left);
+    }
+}
+
+#[test]
+fn renamed_workloads_of_one_image_must_not_swap_their_claims() {
+    let pair = |suffix: &str, claims: [&str; 2]| {
+        let workloads = ["orders", "users"].into_iter().zip(claims).map(|(name, claim)| {
+            let volume = CLAIM_VOLUME.replace("data", claim);
+            deployment(&volume, "", "").replace("name: db", &format!("name: {name}-{suffix}"))
+        });
+        Vec::from_iter(workloads).join("---\n")
+    };
+    for (claims, is_left) in [(["b", "a"], true), (["a", "b"], false)] {
+        expect(&edit(APPLICATION, &pair("db", ["a", "b"]), &pair("pg", claims)), LEFT, is_left);
+    }
+}
+
+#[test]
+fn a_setting_can_name_a_directory_above_the_mount() {
+    let with = |path: &str| {
+        deployment(CLAIM_VOLUME, &format!("env: [{{name: BASE, value: {path}}}]"), "").replace("/data}", "/srv/a/b}")
+    };
+    expect(&edit(APPLICATION, &with("/srv/a"), &with("/srv/c")), LEFT, true);
+    expect(&edit(APPLICATION, &with("/srv/b"), &with("/srv/c")), LEFT, false);
+}
+
+/// Returns a Deployment that mounts the object `settings` at `/etc/db`, and that object.
+fn configured(kind: &str, container: &str, entries: &str) -> String {
+    let (source, object) = match kind {
+        "Secret" => ("secret: {secretName: settings}", format!("{}stringData", CONFIG_MAP.replace("ConfigMap", kind))),
+        _ => ("configMap: {name: settings}", format!("{CONFIG_MAP}data")),
+    };
+    let workload = deployment(&format!("{CLAIM_VOLUME}}}, {{name: c, {source}"), container, "");
+    let workload = workload.replace("volumeMounts: [", "volumeMounts: [{name: c, mountPath: /etc/db}, ");
+    format!("{workload}---\n{object}: {{{entries}}}")
+}
+
+#[test]
+fn the_selected_file_decides_where_the_data_is() {
+    for kind in ["ConfigMap", "Secret"] {
+        let old = configured(kind, "args: [-f, /etc/db/a.cfg]", "a.cfg: dir /data/a, b.cfg: dir /data/b, c: port 1");
+        for (from, to, is_left) in [
+            ("/etc/db/a.cfg", "/etc/db/b.cfg", true),
+            ("args: [-f, /etc/db/a.cfg]", "", true),
+            ("mountPath: /etc/db", "mountPath: /etc/other", true),
+            ("dir /data/a", "dir /data/c", true),
+            ("port 1", "wal /var/wal", true),
+            ("port 1", "route /api", false),
+            ("/etc/db/a.cfg", "/etc/db/a.cfg, --cert=/etc/db/tls.crt", false),
+        ] {
+            expect(&edit(APPLICATION, &old, &old.replace(from, to)), LEFT, is_left);
+        }
+        let single = configured(kind, "args: [-f, /etc/db/a.cfg]", "a.cfg: dir /data/a");
+        expect(&edit(APPLICATION, &single, &single.replace("/etc/db", "/config")), LEFT, false);
+        let by_default = configured(kind, "", "a.cfg: dir /data/a");
+        expect(&edit(APPLICATION, &by_default, &by_default.replace("/etc/db", "/config")), LEFT, true);
+    }
+}
+
+#[test]
+fn a_path_in_a_file_can_have_spaces() {
+    for line in ["dir: /data/My Books", r#"dir "/data/My Books" 1"#] {
+        let old = configured("ConfigMap", "", &format!("a: '{line} # note'"));
+        expect(&edit(APPLICATION, &old, &old.replace("Books", "Films")), LEFT, true);
+        expect(&edit(APPLICATION, &old, &old.replace("note", "remark")), LEFT, false);
+    }
+}
+
+#[test]
+fn a_new_certificate_moves_no_data() {
+    let old = configured("Secret", "", r#"db-root.crt: "adb+a/b\n/c/d+e/f==""#);
+    expect(&edit(APPLICATION, &old, &old.replace("a/b", "g/h").replace("c/d", "i/j")), LEFT, false);
+}
+
+#[test]
+fn an_init_container_can_copy_the_settings() {
+    let init =
+        "initContainers: [{name: i, image: i, volumeMounts: [{name: c, mountPath: /c}, {name: v, mountPath: /v}]}]";
+    let workload = deployment(&format!("{CLAIM_VOLUME}}}, {{name: c, configMap: {{name: settings}}"), "", init);
+    let old = format!("{workload}---\n{CONFIG_MAP}data: {{a: dir /data/a, b: slow}}");
+    expect(&edit(APPLICATION, &old, &old.replace("/data/a", "/data/b")), LEFT, true);
+    expect(&edit(APPLICATION, &old, &old.replace("slow", "fast")), LEFT, false);
 }
 
 #[test]

@@ -1,0 +1,147 @@
+//! Decides whether one container finds the data of another.
+
+use super::location::Location;
+use super::storage::{Storage, is_of_system};
+use crate::unknown::has_placeholder;
+use object::Value;
+use std::path::{Path, PathBuf};
+
+#[derive(Clone)]
+pub(super) struct Mount {
+    pub volume: String,
+    pub path: PathBuf,
+    pub storage: Storage,
+    pub sub_path: String,
+    pub is_writable: bool,
+    /// Whether each node has its own content.
+    pub is_on_node: bool,
+    /// The number of Pods that each get a claim of their own from a template, or else 0.
+    pub replicas: i64,
+}
+
+/// A container that runs as long as its Pod. A webhook or an operator may mount a claim that no such container names, so
+/// that counts as a mount at the volume's name in a container without a name.
+pub(super) struct Container {
+    /// The names of its workload and of itself.
+    pub name: [String; 2],
+    /// Whether it belongs to a Job or a CronJob.
+    pub is_task: bool,
+    /// Whether its workload has no replicas, or is suspended.
+    pub is_stopped: bool,
+    pub mounts: Vec<Mount>,
+    pub image: String,
+    /// The paths in its settings, such as the value of `PGDATA`.
+    pub locations: Vec<Location>,
+    /// The labels of its Pod.
+    pub labels: Option<Value>,
+    /// The fields that select the node of its Pod.
+    pub placement: [Option<Value>; 3],
+    /// Whether it runs on each of those nodes.
+    pub is_daemon: bool,
+}
+
+/// The signs that a container replaces another one, from the strongest to the weakest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Likeness {
+    is_same_type: bool,
+    has_same_program: bool,
+    has_same_name: bool,
+    stores_data: bool,
+    has_same_labels: bool,
+    /// The number of words that the names of their workloads share.
+    common_words: usize,
+}
+
+impl Likeness {
+    /// Returns whether it suggests a replacement without any other evidence.
+    pub fn is_close(&self) -> bool {
+        self.is_same_type && (self.has_same_program || self.has_same_name)
+    }
+}
+
+impl Mount {
+    pub fn has_data(&self) -> bool {
+        self.is_writable && self.storage.is_lasting()
+    }
+
+    /// Returns whether it can write all that another mount shows.
+    pub fn covers(&self, other: &Mount) -> bool {
+        self.is_writable && self.storage == other.storage && Path::new(&other.sub_path).starts_with(&self.sub_path)
+    }
+}
+
+impl Container {
+    /// Returns why another container is not proven to find the data of one of this container's mounts.
+    pub fn difference(&self, mount: &Mount, heir: &Container) -> Option<String> {
+        let writable = heir.mounts.iter().filter(|new| new.is_writable).map(|new| &new.path);
+        let covering = writable.filter(|path| self.is_within(mount, path));
+        if let Some(path) = covering.chain([&mount.path]).find(|path| self.content(path) != heir.content(path)) {
+            return Some(format!("{} shows other content", path.display()));
+        }
+        if mount.is_on_node && (self.placement != heir.placement || self.is_daemon && !heir.is_daemon) {
+            return Some("each node has its own copy, and the Pod may run on another node".to_owned());
+        }
+        if mount.replicas > 1 && heir.mount_at(&mount.path).is_some_and(|new| new.replicas == 0) {
+            return Some("only the claim of the first replica is still mounted".to_owned());
+        }
+        // A path such as `/bitnami/postgresql` is a convention of the images that have its words in their names.
+        let is_lost =
+            |word: &&str| self.image.split(['/', ':', '@']).any(|part| part == *word) && !heir.image.contains(word);
+        let word = mount.path.iter().filter_map(|word| word.to_str()).find(is_lost);
+        if let Some(word) = word.filter(|_| !has_placeholder(&heir.image)) {
+            return Some(format!("its image is no longer one of {word}, and may not use {}", mount.path.display()));
+        }
+        (!self.has_same_locations(mount, heir))
+            .then(|| format!("the container's settings may move its data within or out of {}", mount.path.display()))
+    }
+
+    /// Returns whether another container's settings select the same data in a mount.
+    fn has_same_locations(&self, mount: &Mount, heir: &Container) -> bool {
+        let is_relevant =
+            |it: &&Location| self.is_within(mount, &it.path) || it.leads_to(&mount.path) || it.may_select_data();
+        let [before, after] = [self, heir].map(|container| container.locations.iter().filter(is_relevant));
+        // An added setting replaces a default, which may have been in the mount.
+        let is_added = |new: &&Location| heir.count_like(new) > self.count_like(new);
+        let is_writable = |path: &Path| heir.mount_at(path).is_none_or(|it| it.is_writable) && !is_of_system(path);
+        let mut directories = heir.locations.iter().filter(|new| new.may_be_written() && is_writable(&new.path));
+        before.eq(after) && !directories.any(|new| is_added(&new))
+    }
+
+    /// Returns the number of its locations that come from the same setting as the given one.
+    fn count_like(&self, location: &Location) -> usize {
+        let start = self.locations.partition_point(|it| it.setting < location.setting);
+        self.locations.partition_point(|it| it.setting <= location.setting) - start
+    }
+
+    pub fn likeness(&self, other: &Container) -> Likeness {
+        let [words, others] = [self, other].map(|it| Vec::from_iter(it.name[0].split(['-', '.'])));
+        Likeness {
+            is_same_type: self.is_task == other.is_task,
+            has_same_program: self.program() == other.program(),
+            has_same_name: self.name[1] == other.name[1],
+            stores_data: other.mounts.iter().any(Mount::has_data),
+            has_same_labels: self.labels == other.labels,
+            common_words: words.iter().filter(|word| others.contains(word)).count(),
+        }
+    }
+
+    /// Returns the name of its image, without the registry and the version.
+    pub fn program(&self) -> &str {
+        self.image.rsplit('/').next().and_then(|name| name.split([':', '@']).next()).unwrap_or_default()
+    }
+
+    /// Returns whether a path shows the content of one of its mounts.
+    fn is_within(&self, mount: &Mount, path: &Path) -> bool {
+        self.mount_at(path).is_some_and(|shown| shown.path == mount.path)
+    }
+
+    fn mount_at(&self, path: &Path) -> Option<&Mount> {
+        self.mounts.iter().filter(|mount| path.starts_with(&mount.path)).max_by_key(|mount| &mount.path)
+    }
+
+    /// Returns the storage and its directory that appear at a path.
+    fn content(&self, path: &Path) -> Option<(&Storage, PathBuf)> {
+        let mount = self.mount_at(path)?;
+        Some((&mount.storage, Path::new("/").join(&mount.sub_path).join(path.strip_prefix(&mount.path).ok()?)))
+    }
+}
