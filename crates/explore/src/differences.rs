@@ -198,7 +198,8 @@ pub(crate) fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit:
 
 /// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job
 /// that has not run for the new manifests, a claim that has not grown, Pods of an earlier template, a phase that has not
-/// returned to readiness, a status that has never changed or that names a deleted object, or a remaining cluster-scoped object with a hashed name.
+/// returned to readiness, a status that has never changed or that names a deleted object, or a remaining cluster-scoped
+/// object with a hashed name.
 pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
     match (object.builtin_kind(), difference) {
@@ -240,9 +241,9 @@ pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Ch
 
 /// Returns whether a text has the name of an object that a step has deleted for good. A status may record a past Job.
 fn names_deleted_object(text: &str, state: &Checkpoint) -> bool {
-    let gone = state.deleted.iter().map(|old| &old.id).filter(|id| id.builtin_kind() != "Job" && !state.has(id));
+    let mut gone = state.deleted.iter().map(|old| &old.id).filter(|id| id.builtin_kind() != "Job" && !state.has(id));
     let words = text.split(|character: char| !character.is_alphanumeric() && character != '-');
-    gone.into_iter().any(|id| words.clone().any(|word| word == id.name))
+    gone.any(|id| words.clone().any(|word| word == id.name))
 }
 
 /// Returns whether a difference is in the `spec` of a custom resource that the operator has `written`, although the last

@@ -19,10 +19,52 @@ const MAIN_FILES: [&str; 3] = ["cmd/main.go", "main.go", "cmd/manager/main.go"];
 /// Makes `go list` print the source files that belong to the project.
 const OWN_FILES: &str = "{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}";
 
+/// The arguments of the manager's container, adjusted so that several copies can run on this machine.
+#[derive(Default)]
+pub(super) struct Arguments<'a> {
+    /// The shell words of those that are passed on, each after a space.
+    kept: String,
+    /// The names of the flags that get a [`local_value`].
+    replaced: BTreeSet<&'a str>,
+    /// Warnings about those that are dropped.
+    pub warnings: Vec<String>,
+}
+
+impl<'a> Arguments<'a> {
+    pub fn of(container: &'a Container) -> Arguments<'a> {
+        let mut arguments = Arguments::default();
+        for argument in &container.arguments {
+            let (flag, value) = argument.split_once('=').unwrap_or((argument, ""));
+            let name = flag.trim_start_matches('-');
+            if local_value(name).is_some() {
+                arguments.replaced.insert(name);
+            } else if let Some(path) = container.files.local(value) {
+                arguments.kept += &format!(" {}", quoted(&format!("{flag}={path}")));
+            } else if value.starts_with('/') {
+                let warning = format!("the manager does not get `{argument}`, which names a file in its image");
+                arguments.warnings.push(warning);
+            } else if !name.contains("leader-elect") {
+                arguments.kept += &format!(" {}", quoted(argument));
+            }
+        }
+        arguments
+    }
+
+    /// Returns the shell words for the version with some main file, which may define further flags for ports.
+    fn words(&self, source: &str) -> Result<String, Cause> {
+        let definition = Regex::new(r#"(?:Var\(\s*&[\w.]+,|flag\.\w+\()\s*"([\w-]+)""#)?;
+        let defined = definition.captures_iter(source).filter_map(|captures| Some(captures.get(1)?.as_str()));
+        let names = BTreeSet::from_iter(defined.chain(self.replaced.iter().copied()));
+        let mut words = self.kept.clone();
+        words.extend(names.into_iter().filter_map(|name| Some(format!(" --{name}={}", local_value(name)?))));
+        Ok(words)
+    }
+}
+
 /// Builds the manager of a checkout in `directory`, and returns the shell command that runs it.
 pub(super) fn build(
     checkout: &Path,
-    container: &mut Container,
+    container: &Container,
     directory: &Path,
     deadline: &Deadline<'_>,
 ) -> Result<String, Error> {
@@ -41,7 +83,7 @@ pub(super) fn build(
     let overlay = write_overlay(sources, container, directory).map_err(Error::Setup)?;
     let binary = directory.join("manager");
     go(&["build".as_ref(), "-o".as_ref(), binary.as_ref(), "-overlay".as_ref(), overlay.as_ref()])?;
-    let flags = flags(container, &source).map_err(Error::Setup)?;
+    let flags = Arguments::of(container).words(&source).map_err(Error::Setup)?;
     Ok(format!("exec {}{flags}", quoted(&binary.to_string_lossy())))
 }
 
@@ -75,29 +117,6 @@ fn write_overlay(sources: Vec<u8>, container: &Container, directory: &Path) -> R
     let index = directory.join("overlay.json");
     fs::write(&index, json!({"Replace": replacements}).to_string())?;
     Ok(index)
-}
-
-/// Returns the arguments of the manager's container, adjusted so that several copies can run on this machine.
-fn flags(container: &mut Container, source: &str) -> Result<String, Cause> {
-    let definition = Regex::new(r#"(?:Var\(\s*&[\w.]+,|flag\.\w+\()\s*"([\w-]+)""#)?;
-    let defined = definition.captures_iter(source).filter_map(|captures| Some(captures.get(1)?.as_str()));
-    let mut flags = String::new();
-    let mut replaced: BTreeSet<&str> = defined.collect();
-    for argument in &container.arguments {
-        let (flag, value) = argument.split_once('=').unwrap_or((argument, ""));
-        let name = flag.trim_start_matches('-');
-        if local_value(name).is_some() {
-            replaced.insert(name);
-        } else if let Some(path) = container.files.local(value) {
-            flags += &format!(" {}", quoted(&format!("{flag}={path}")));
-        } else if value.starts_with('/') {
-            container.warnings.push(format!("the manager does not get `{argument}`, which names a file in its image"));
-        } else if !name.contains("leader-elect") {
-            flags += &format!(" {}", quoted(argument));
-        }
-    }
-    flags.extend(replaced.into_iter().filter_map(|name| Some(format!(" --{name}={}", local_value(name)?))));
-    Ok(flags)
 }
 
 /// Returns the shell word for a flag that would otherwise make copies of the manager share a port or a certificate.
@@ -147,15 +166,16 @@ spec:
     #[test]
     fn the_manager_gets_no_shared_port_and_no_file_of_its_image() {
         let certificate = Certificate::issue(&[]).unwrap();
-        let mut container = Container::new(&Manifest::of(DEPLOYMENT), &[], &certificate, Path::new("/root"));
+        let container = Container::new(&Manifest::of(DEPLOYMENT), &[], &certificate, Path::new("/root"));
         let source = r#"flag.StringVar(&probe, "health-probe-bind-address", ":8081", "") flag.Bool("other", true, "")"#;
+        let arguments = Arguments::of(&container);
         assert_eq!(
-            flags(&mut container, source).unwrap(),
+            arguments.words(source).unwrap(),
             concat!(
                 r#" '--ca=/root/certs/ca.crt' '--mode=it'\''s' --health-probe-bind-address=0 --metrics-bind-address=0"#,
                 r#" --webhook-cert-path="$STANCHION_WEBHOOK_CERT_DIR""#
             )
         );
-        assert!(container.warnings.iter().any(|warning| warning.contains("--config=/a.yaml")));
+        assert!(arguments.warnings.iter().any(|warning| warning.contains("--config=/a.yaml")));
     }
 }

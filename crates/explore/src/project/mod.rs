@@ -244,22 +244,27 @@ impl Project {
         deadline: &Deadline<'_>,
     ) -> Result<Launch, Error> {
         let manifests: Vec<&Manifest> = setup.iter().flat_map(|action| &action.manifests).collect();
-        let mut container = Container::new(&self.deployment, &manifests, certificate, &directory.join("container"));
+        let container = Container::new(&self.deployment, &manifests, certificate, &directory.join("container"));
         container.files.write()?;
-        if commands.current.is_empty() {
-            commands.current = manager::build(Path::new(""), &mut container, directory, deadline)?;
+        let mut warnings = [self.warnings.clone(), container.warnings.clone()].concat();
+        let checkout = commands.earlier.as_deref().map(Path::new).filter(|path| path.is_dir());
+        if commands.current.is_empty() || checkout.is_some() {
+            warnings.extend(manager::Arguments::of(&container).warnings);
         }
-        if let Some(checkout) = commands.earlier.as_deref().map(Path::new).filter(|path| path.is_dir()) {
+        if commands.current.is_empty() {
+            commands.current = manager::build(Path::new(""), &container, directory, deadline)?;
+        }
+        if let Some(checkout) = checkout {
             let directory = directory.join("earlier");
             fs::create_dir(&directory)?;
-            commands.earlier = Some(manager::build(checkout, &mut container, &directory, deadline)?);
+            commands.earlier = Some(manager::build(checkout, &container, &directory, deadline)?);
         }
         Ok(Launch {
             commands,
             namespace: container.variables.get(WATCHED).and_then(|list| other_namespace(list)),
             service_account: container.service_account,
             variables: container.variables.into_iter().map(|(name, value)| (name, value.into())).collect(),
-            warnings: [self.warnings.clone(), container.warnings].concat(),
+            warnings,
         })
     }
 }

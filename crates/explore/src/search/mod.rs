@@ -360,14 +360,17 @@ impl Search<'_> {
     fn references_of_edits(&self, edited: &[Sequence], given: &Reference) -> Result<Vec<Reference>, Error> {
         let deadline = self.share_of_time(4);
         self.references(edited, given, |sequence| {
-            let is_skipped = sequence.is_extra(sequence.first_new) && self.started.elapsed() >= deadline;
-            let message = || format!("`{sequence}` got no faults; raise --time");
-            match &self.checks.upgrade_from {
-                _ if !is_skipped => {}
-                Some(_) => self.doubt(Some(Limit::Incomplete), message()),
-                None => self.warn(message()),
+            if !sequence.is_extra(sequence.first_new) || self.started.elapsed() < deadline {
+                return true;
             }
-            !is_skipped
+            let message = format!("`{sequence}` got no faults; raise --time");
+            // An upgrade has to precede and follow every effective edit.
+            if self.checks.upgrade_from.is_some() {
+                self.doubt(Some(Limit::Incomplete), message);
+            } else {
+                self.warn(message);
+            }
+            false
         })
     }
 
