@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A fourth operator, which polls. A Database gets a StatefulSet, whose claims it deletes before it scales down or is deleted.
 
-It is correct unless its arguments have `deletes-used-claim`. `scales-late` selects other correct behavior.
+It is correct unless its arguments have `deletes-used-claim` or `suspends-without-data`. `scales-late` selects other correct behavior.
 """
 
 import json
@@ -31,9 +31,10 @@ def reconcile(database: Json) -> None:
     if "finalizers" not in metadata:
         send("PUT", f"{DATABASES}/{name}", database | {"metadata": metadata | {"finalizers": ["example.com/claims"]}})
         return
-    delete_claims(name, replicas)
+    is_suspended = database.get("spec", {}).get("suspend")
+    delete_claims(name, 0 if is_suspended and "suspends-without-data" in BUGS else replicas)
     pod = {"containers": [{"name": "db", "image": "db", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]}
-    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
+    spec = {"replicas": 0 if is_suspended else replicas, "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}}
     spec["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": CLAIM_SPEC}]
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": metadata["uid"]}
     workload = ensure(STATEFUL_SETS, {"name": name, "ownerReferences": [owner]}, lambda _: {"spec": spec})

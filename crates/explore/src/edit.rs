@@ -8,10 +8,17 @@ use std::fmt;
 
 /// Parts of the fields and values that tell an operator to leave a resource alone.
 const PAUSES: [&str; 5] = ["pause", "suspend", "unmanaged", "freeze", "frozen"];
+/// Parts of those that tell it to stop the Pods of a resource until the user needs them again.
+const STOPS: [&str; 4] = ["hibernat", "shutdown", "sleep", "stop"];
 
 /// Returns whether a setting may tell the operator to leave a resource alone, even when that is deleted.
 pub(crate) fn pauses(path: &str, value: &Value) -> bool {
     asks_for(path, value, &PAUSES)
+}
+
+/// Returns whether a setting may pause or stop a resource, which the user can then resume.
+pub(crate) fn interrupts(path: &str, value: &Value) -> bool {
+    pauses(path, value) || asks_for(path, value, &STOPS)
 }
 
 /// Returns whether a setting may tell the operator to keep its finalizer.

@@ -179,13 +179,9 @@ fn children_of_completed(state: &Checkpoint) -> BTreeSet<&Id> {
 
 /// Returns the objects of the custom resources that a step has paused. The operator may have scaled them down first.
 fn children_of_paused<'a>(before: &Checkpoint, after: &'a Checkpoint) -> BTreeSet<&'a Id> {
-    let is_paused = |new: &Object| {
-        let Some(old) = before.objects.iter().find(|old| old.id == new.id) else { return false };
-        new.settings().any(|(path, value)| old.fields.get(path) != Some(value) && pauses(path, value))
-    };
-    let paused = Vec::from_iter(after.objects.iter().filter(|it| it.id.builtin_kind().is_empty() && is_paused(it)));
+    let paused = after.with_new_setting(before, pauses);
     let ids = after.objects.iter().map(|object| &object.id);
-    ids.filter(|id| paused.iter().any(|resource| after.belongs_to(id, &resource.id.name))).collect()
+    ids.filter(|id| paused.iter().any(|resource| after.belongs_to(id, &resource.name))).collect()
 }
 
 /// Returns whether an object can be created again without a loss. `random` has those that differ between runs.

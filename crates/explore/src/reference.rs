@@ -7,7 +7,7 @@ use crate::recording::Recording;
 use crate::run::{Guide, Runner};
 use crate::scenario::{Action, Sequence, Step};
 use crate::state::{Baseline, Checkpoint, Id, Losses, Object, Symptom, is_within, text};
-use crate::{Error, inputs};
+use crate::{Error, edit, inputs};
 use confidential::Redactor;
 use parking_lot::{Mutex, RecursiveRwLock};
 use std::collections::{BTreeMap, BTreeSet};
@@ -225,11 +225,16 @@ pub(crate) fn losses_in(run: &Recording, step: usize) -> Option<Losses<'_>> {
 
 /// Returns the periods of a run: its setup, the start of the operator, and each of some first steps.
 pub(crate) fn periods<'a>(run: &'a Recording, actions: &[Action]) -> Vec<Period<'a>> {
+    let is_pause = |step: usize| {
+        let resources = run.checkpoints[step].with_new_setting(&run.checkpoints[step - 1], edit::interrupts);
+        run.activities[step].user_writes.iter().any(|write| resources.contains(&&write.id))
+    };
     let intent = |step: usize| match actions[..step].split_last() {
         None => Intent::Start,
         Some((last, earlier)) => match last.step {
             Step::Apply(_) if !earlier.iter().any(|action| action.overlaps(last)) => Intent::Addition,
             Step::Delete(_) => Intent::Deletion,
+            Step::Apply(_) | Step::Run(_) if is_pause(step) => Intent::Pause,
             Step::Apply(_) | Step::Run(_) => Intent::Edit,
         },
     };

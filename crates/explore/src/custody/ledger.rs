@@ -172,6 +172,7 @@ impl<'a> Ledger<'a> {
             (Holder::Cluster, asset) if self.is_provided(asset) => true,
             (_, Asset::Value(index)) if self.catalog.get(index).is_record => false,
             _ if tenure.confirmed != start => false,
+            (Holder::Cluster, Asset::Content { .. }) if period.intent == Intent::Pause => true,
             (Holder::Cluster, Asset::Content { .. }) if self.is_of_bystander(&tenure.place.object.id, period) => true,
             _ => matches!(period.intent, Intent::Start | Intent::Addition),
         }

@@ -36,6 +36,8 @@ pub(crate) enum Intent {
     Addition,
     /// A change, which may switch off whatever has needed some data.
     Edit,
+    /// A change that pauses or stops a custom resource. Its Pods may go, but its data has to remain for their return.
+    Pause,
     Deletion,
 }
 

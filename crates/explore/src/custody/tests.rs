@@ -71,6 +71,7 @@ fn replay(script: &str, seed: u8) -> Vec<(Checkpoint, Intent, BTreeSet<Revision>
             "start" => Intent::Start,
             "add" => Intent::Addition,
             "edit" => Intent::Edit,
+            "pause" => Intent::Pause,
             _ => Intent::Deletion,
         };
         let (mut versions, mut user_commits) = (Vec::new(), BTreeSet::new());
@@ -121,6 +122,16 @@ fn a_step_for_one_resource_must_not_delete_the_claim_of_another() {
         ("add !r1 !r2 c=owner:r1 | delete !-r1 -c", ""),
         ("add !r1 !r2 c=owner:r1 | edit !r1=spec.size:2 -c", ""),
         ("add !r1 !r2 c | delete !-r2 -c", ""),
+    ]);
+}
+
+#[test]
+fn a_pause_may_stop_pods_but_not_delete_their_claim() {
+    expect(&[
+        ("add c w=c | pause -w -c", "c is deleted"),
+        ("add c w=c | pause -w", ""),
+        ("add !c w=c | pause -w !-c", ""),
+        ("add c w=c | edit -w -c", ""),
     ]);
 }
 

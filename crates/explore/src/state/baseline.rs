@@ -100,6 +100,16 @@ impl Checkpoint {
         names.filter(|it| object.name.contains(it)).max_by_key(|it| it.len()) == Some(name)
     }
 
+    /// Returns the custom resources in which a setting that passes a test is new since an `earlier` state.
+    pub fn with_new_setting(&self, earlier: &Checkpoint, test: fn(&str, &Value) -> bool) -> Vec<&Id> {
+        let has_setting = |new: &Object| {
+            let Some(old) = earlier.objects.iter().find(|old| old.id == new.id) else { return false };
+            new.settings().any(|(path, value)| old.fields.get(path) != Some(value) && test(path, value))
+        };
+        let resources = self.objects.iter().filter(|object| object.id.builtin_kind().is_empty());
+        resources.filter(|resource| has_setting(resource)).map(|resource| &resource.id).collect()
+    }
+
     /// Returns the objects that some resources own, directly or indirectly.
     pub fn dependents(&self, owners: &BTreeSet<&Id>) -> BTreeSet<&Id> {
         let mut owners = Vec::from_iter(owners.iter().copied());
