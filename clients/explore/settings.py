@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
-It is correct unless its arguments name some of the planted bugs. `awaits-dependent`, `cleans-up-job`, `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
+It is correct unless its arguments name some of the planted bugs. `awaits-dependent`, `basic-tier`, `cleans-up-job`, `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
 `injects-ca`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `suspends`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
@@ -86,7 +86,7 @@ def reconcile(database: Json) -> None:
         if is_stuck:
             return
     if "defaults" in BUGS and "tier" not in database["spec"]:
-        database["spec"]["tier"] = f"size-{database['spec']['replicas']}"
+        database["spec"]["tier"] = "basic" if "basic-tier" in BUGS else f"size-{database['spec']['replicas']}"
         send("PUT", f"{DATABASES}/{name}", database)
         return
     if "cannot-adopt" in BUGS and is_adopted.setdefault(uid, bool(find(f"{CONFIG_MAPS}/{name}"))):

@@ -1,14 +1,16 @@
 //! Decides which differences of a run with a fault are symptoms, and which may be intended.
 
 mod repair;
+mod upgrade;
 
 use crate::checks::Strictness;
 use crate::perturbation::Fault;
 use crate::scenario::Action;
 use crate::state::{Baseline, Checkpoint, Id, Losses, Symptom};
-use crate::{differences, inputs};
 use repair::{Repair, is_placement};
 use std::ops::Range;
+use upgrade::Upgrade;
+pub(crate) use upgrade::{JobDifference, job_differences};
 
 /// The differences between a run and its references.
 #[derive(Default)]
@@ -72,20 +74,15 @@ impl Transition<'_> {
                 list.push(Symptom::stopped_pods(workload));
             }
         }
-        let losses = self.losses();
         let repair = fault.and_then(|fault| Repair::new(self, fault, &differences));
-        for difference in differences {
-            let is_job = difference.object().is_some_and(|object| object.builtin_kind() == "Job");
-            let weight = match fault {
-                _ if strictness == Strictness::Lenient && baseline.may_be_harmless(&difference, steps, after) => {
-                    Weight::Hint
-                }
-                _ if strictness == Strictness::Strict && self.lacks_leftover(&difference) => Weight::Hint,
-                Some(fault) if !fault.is_at_rest() || !self.may_follow_from(fault, &difference) => Weight::Harm,
-                _ if let Some(repair) = &repair => repair.weigh(&difference),
-                Some(Fault::Upgrade {}) if self.keeps_earlier_default(&difference) => Weight::Hint,
-                // A new version may need other migrations. The search compares the Jobs of both versions.
-                Some(Fault::Upgrade {}) if is_job && !losses.includes(&difference) => Weight::Expected,
+        let upgrade = matches!(fault, Some(Fault::Upgrade {})).then(|| Upgrade::new(self, &differences));
+        for difference in differences.iter().cloned() {
+            let is_direct = || fault.is_some_and(|fault| self.may_follow_from(fault, &difference));
+            let weight = match strictness {
+                Strictness::Lenient if baseline.may_be_harmless(&difference, steps, after) => Weight::Hint,
+                Strictness::Strict if self.lacks_leftover(&difference) => Weight::Hint,
+                _ if let Some(upgrade) = &upgrade => upgrade.weigh(&difference),
+                _ if let Some(repair) = repair.as_ref().filter(|_| is_direct()) => repair.weigh(&difference),
                 _ => Weight::Harm,
             };
             match weight {
@@ -111,19 +108,6 @@ impl Transition<'_> {
             || is_extra && matches!(fault, Fault::Upgrade {})
             || is_placement(difference)
             || is_inherited()
-    }
-
-    /// Returns whether a custom resource still has the defaults that it got from the earlier version. Admission does not
-    /// rewrite stored objects.
-    fn keeps_earlier_default(&self, difference: &Symptom) -> bool {
-        let Symptom::Field { object, field, .. } = difference else { return false };
-        let [old, new] = [self.before, self.after].map(|state| {
-            let resource = state.objects.iter().find(|it| it.id == *object);
-            resource.map(|it| it.fields.get(&format!(".{field}")))
-        });
-        object.builtin_kind().is_empty()
-            && old == new
-            && differences::is_default(difference, &inputs::fresh(self.actions))
     }
 
     /// Returns whether a claim is missing that the references delete too, and that they have only as a leftover.
@@ -420,6 +404,35 @@ mod tests {
             let transition = Transition { baseline, actions, steps: 2..2, before, after, deleted_child: None };
             let judgement = transition.judge(Some(&Fault::Upgrade {}), Strictness::Strict);
             assert_eq!([judgement.symptoms.len(), judgement.hints.len()], [symptoms, 1 - symptoms], "{actual}");
+        }
+    }
+
+    #[test]
+    fn a_child_may_follow_a_default_that_the_earlier_version_has_stored() {
+        let manifest = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a}, spec: {size: 2}}");
+        let actions = &[Action::new(Step::Apply("a".into()), vec![manifest])];
+        // Each pair has the value of the new version alone, and that of the upgraded cluster.
+        for (default, child, is_later, expected) in [
+            (["tag=v2", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], false, (0, 0)),
+            (["tag=v2", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], true, (0, 0)),
+            (["none=null", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], false, (0, 0)),
+            (["n=3", "n=1"], ["ConfigMap:data.file=n:3\nm:3", "ConfigMap:data.file=n:1\nm:3"], false, (0, 0)),
+            (["n=3", "n=1"], ["ConfigMap:data.file=n:3;m:3", "ConfigMap:data.file=n:1;m:4"], false, (0, 1)),
+            (["n=3", "n=1"], ["Deployment:status.readyReplicas=3", "Deployment:status.readyReplicas=1"], false, (0, 1)),
+            (["n=3", "n=1"], ["Service:spec.port=80", ""], false, (0, 1)),
+            (["n=3", "n=1"], ["Service:spec.port=80", "Service:spec.port=81"], true, (1, 0)),
+            (["n=3", "n=1"], ["Cache:status.phase=Ready", "Cache:status.phase=Failed"], false, (1, 0)),
+            (["n=3", "n=3"], ["Deployment:spec.replicas=3", "Deployment:spec.replicas=1"], false, (1, 0)),
+            (["tag=v2", "none=null"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:"], false, (1, 0)),
+        ] {
+            let [new, old] = default.map(|field| format!("Db:spec.{field}"));
+            let [usual, actual] = child;
+            let (steps, earlier) = if is_later { (1..2, "") } else { (2..2, actual) };
+            let baseline = &Baseline::new(&[&run(&format!("{new} > {new} {usual}"), 1)], None);
+            let [before, after] = &run(&format!("{old} {earlier} > {old} {actual}"), 1)[..] else { panic!("{actual}") };
+            let transition = Transition { baseline, actions, steps, before, after, deleted_child: None };
+            let judgement = transition.judge(Some(&Fault::Upgrade {}), Strictness::Strict);
+            assert_eq!((judgement.symptoms.len(), judgement.doubts.len()), expected, "{old} {actual}");
         }
     }
 

@@ -2,16 +2,15 @@
 
 use super::Search;
 use crate::custody::{Intent, Period};
+use crate::judgement::{JobDifference, job_differences};
 use crate::perturbation::Perturbation;
 use crate::recording::Recording;
 use crate::reference::{self, Reference};
 use crate::report::remedies;
 use crate::shortcoming::{self, Shortcoming};
-use crate::state::{Baseline, Checkpoint, Id, Object, Symptom};
-use crate::{Limit, differences, workloads};
+use crate::{Limit, workloads};
 use std::collections::BTreeSet;
 use std::slice;
-use std::sync::Arc;
 
 impl Search<'_> {
     /// Applies the checks of an undisturbed run to the work that only an upgrade causes.
@@ -31,19 +30,20 @@ impl Search<'_> {
             stalled.retain(|id| usual.iter().all(|other| other.kind != id.kind));
             self.note_stalled_workloads(run, stalled, " after an upgrade");
         }
-        for job in omitted_jobs(&runs, run, upgrade.step) {
-            let start = format!("the new version may have omitted a migration: unlike without an upgrade, {job} if ");
+        for difference in job_differences(&runs, run, upgrade.step) {
+            let start = match difference {
+                JobDifference::Omitted(job) => {
+                    format!("the new version may have omitted a migration: unlike without an upgrade, {job} if ")
+                }
+                JobDifference::Repeated(job) => {
+                    format!("this may be harmful: {job} repeats a Job of the earlier version if ")
+                }
+                JobDifference::Migration(job) => {
+                    self.outcome.lock().hints.insert(format!("an upgrade runs {job}, whose effect is not checked"));
+                    continue;
+                }
+            };
             self.doubt_once(Limit::Unverified, &start, &upgrade.to_string());
-        }
-        let earlier = Vec::from_iter(run.checkpoints[..=upgrade.step].iter().flat_map(jobs));
-        for job in jobs(end) {
-            let name = job.stable_id();
-            if earlier.iter().any(|old| reference::job_spec(old).eq(reference::job_spec(job))) {
-                let start = format!("this may be harmful: {name} repeats a Job of the earlier version if ");
-                self.doubt_once(Limit::Unverified, &start, &upgrade.to_string());
-            } else {
-                self.outcome.lock().hints.insert(format!("an upgrade runs {name}, whose effect is not checked"));
-            }
         }
     }
 
@@ -59,26 +59,4 @@ impl Search<'_> {
         };
         self.doubt(Some(Limit::Incomplete), format!("the earlier version did not work: {shortcoming}{remedy}"));
     }
-}
-
-/// Returns the Jobs that were created since the previous checkpoint.
-fn jobs(state: &Checkpoint) -> impl Iterator<Item = &Object> {
-    state.created.iter().map(Arc::as_ref).filter(|object| object.id.builtin_kind() == "Job")
-}
-
-/// Returns the Jobs that the new version runs by itself, but not after an upgrade in `step`. Deleted ones count too.
-fn omitted_jobs(references: &[Recording], upgrade: &Recording, step: usize) -> Vec<Symptom> {
-    let expected = Vec::from_iter(references.iter().map(|run| reference::with_past_jobs(run, step, |_| true)));
-    let baseline = Baseline::new(&Vec::from_iter(expected.chunks(1)), None);
-    let mut jobs = baseline.differences(&reference::with_past_jobs(upgrade, step + 1, |_| true));
-    jobs.retain(|difference| difference.object().is_some_and(|object| object.builtin_kind() == "Job"));
-    for secrets in [&upgrade.secrets, &reference::secrets(references)] {
-        jobs.iter_mut().for_each(|job| job.redact(secrets));
-    }
-    let states = &upgrade.checkpoints[..=step + 1];
-    // A Job can get other arguments in an upgrade.
-    let has_run = |job: &Id| states[step + 1].created.iter().any(|new| job.stands_for(&new.id));
-    let is_omitted =
-        |job: &&Symptom| differences::may_be_omitted(job, &jobs, states) && !job.object().is_some_and(has_run);
-    jobs.iter().filter(is_omitted).cloned().collect()
 }
