@@ -1052,6 +1052,14 @@ def test_a_migration_has_to_run_after_an_upgrade(work: Path) -> None:
         expect(explore(work, 2, f"--replay={work}/replay", f"--operator=./credentials.py schema-2 {bug}").stderr, cause, "Job default/db-2")
 
 
+def test_a_child_may_follow_the_default_of_an_earlier_version(work: Path) -> None:
+    replay = {"stanchionReplay": 2, "scenario": {"operator": "./settings.py defaults copies-tier", "steps": ["small.yaml"]}}
+    replay |= {"checks": {"upgradeFrom": "./settings.py defaults copies-tier basic-tier"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
+    (work / "replay").write_text(json.dumps(replay))
+    output = explore(work, 0, f"--replay={work}/replay", with_field(work, "tier: {type: string}")).stdout
+    expect(output, 'may be intended: ConfigMap default/db has data.tier: "basic" instead of "size-1"')
+
+
 def test_the_checkout_of_an_earlier_version_is_built_like_the_project(work: Path) -> None:
     (work / "v1/cmd/operator").mkdir(parents=True)
     (work / "v1/cmd/operator/main.go").write_text("package main")
@@ -1284,6 +1292,14 @@ def test_a_write_that_does_not_read_back_is_no_result(work: Path) -> None:
     explore(work, 0, *arguments, "--operator=./versions.py drops-tier", "--accept=destructive")
 
 
+def test_a_conversion_must_keep_the_status(work: Path) -> None:
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": {"operator": "./versions.py once ignores-conflict drops-phase", "steps": ["small.yaml"]}}))
+    arguments = [f"--replay={work}/replay", "--setup=versions.yaml", "--webhooks"]
+    expect(explore(work, 2, *arguments).stderr, "status.phase of Database default/db does not read back when it is converted from v1 to v2")
+    explore(work, 0, *arguments, "--ignore=Database:status.phase")
+    explore(work, 0, *arguments, "--operator=./versions.py once ignores-conflict")
+
+
 def test_a_generated_edit_that_does_not_read_back_is_no_result(work: Path) -> None:
     (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 1}}")
     arguments = ["--operator=./versions.py drops-tier ignores-spec", "--setup=versions.yaml", "--webhooks", "--edits=9", f"{work}/db.yaml"]
@@ -1358,6 +1374,15 @@ def test_a_claim_may_be_deleted_before_its_pod(work: Path) -> None:
         scenario = {"operator": f"./volumes.py {behavior}", "steps": ["large.yaml", "small.yaml", "delete:small.yaml"]}
         (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
         expect(explore(work, 0, f"--replay={work}/replay", "--patience=6s", "--accept=incomplete").stdout, "Hint", "data-db-1 is deleted")
+
+
+def test_a_pause_must_not_delete_a_claim(work: Path) -> None:
+    (work / "paused").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, suspend: true"))
+    scenario = {"operator": "./volumes.py suspends-without-data", "steps": ["small.yaml", f"{work}/paused"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario, "checks": {"oracles": ["history"]}}))
+    arguments = [f"--replay={work}/replay", with_switches(work, "suspend")]
+    expect(explore(work, 2, *arguments).stderr, "PersistentVolumeClaim default/data-db-0 is deleted", "--accept destructive")
+    explore(work, 0, *arguments, "--operator=./volumes.py")
 
 
 def test_a_name_has_no_password(work: Path) -> None:

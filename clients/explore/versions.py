@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The second operator with a conversion webhook. Version 2 of a Database has `size` in the place of `replicas`.
 
-It is correct unless its arguments have `drops-tier` or `fails-on-debug`.
+It is correct unless its arguments have `drops-phase`, `drops-tier` or `fails-on-debug`.
 """
 
 import settings  # type: ignore[import-not-found]
@@ -14,6 +14,8 @@ def convert(database: Json, version: str) -> Json:
     spec = {names.get(key, key): value for key, value in database.get("spec", {}).items() if value}
     if "drops-tier" in BUGS:
         spec.pop("tier", None)
+    if "drops-phase" in BUGS:
+        database.get("status", {}).pop("phase", None)
     return database | {"apiVersion": version, "spec": spec}
 
 

@@ -13,16 +13,20 @@ spec:
   - name: v1
     served: true
     storage: true
+    subresources: {status: {}}
     schema:
       openAPIV3Schema:
         type: object
         properties:
           spec: {type: object, properties: {replicas: {type: integer}, tier: {type: string}, debug: {type: boolean}}}
+          status: {type: object, properties: {phase: {type: string}}}
   - name: v2
     served: true
     storage: false
+    subresources: {status: {}}
     schema:
       openAPIV3Schema:
         type: object
         properties:
           spec: {type: object, properties: {size: {type: integer}, tier: {type: string}, debug: {type: boolean}}}
+          status: {type: object, properties: {phase: {type: string}}}

@@ -33,6 +33,9 @@ impl Observations {
         if let Some(name) = &run.pod_webhook {
             note(&mut self.pod_webhooks, name.clone(), Sequence::describe(actions));
         }
+        for field in &run.lost_status {
+            note(&mut self.lost_fields, field.clone(), Sequence::describe(actions));
+        }
         for (action, activity) in actions.iter().zip(run.activities.iter().skip(1)) {
             for field in &activity.lost_fields {
                 note(&mut self.lost_fields, field.clone(), action.to_string());

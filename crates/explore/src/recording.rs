@@ -1,6 +1,6 @@
 //! The result of a run.
 
-use crate::rig::{Activity, Line, Rejection, Unserved};
+use crate::rig::{Activity, Line, LostField, Rejection, Unserved};
 use crate::state::{Checkpoint, Id, Symptom};
 use confidential::Redactor;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +28,8 @@ pub(crate) struct Recording {
     pub is_injected: bool,
     /// Why the webhooks of an undisturbed run were not served. Those that ignore failures hide that.
     pub unserved_webhooks: Option<Unserved>,
+    /// The status fields that a conversion webhook has dropped.
+    pub lost_status: Vec<LostField>,
     /// A webhook that may have changed the Pods of a workload, which no state shows.
     pub pod_webhook: Option<String>,
     pub secrets: Redactor,

@@ -167,7 +167,12 @@ impl Runner<'_> {
             let endpoint = endpoint.transpose().map_err(Error::Rig)?;
             let routing = endpoint.as_ref().map(Endpoint::routing).unwrap_or_default();
             let rules = self.rules.clone().with_literals(&inputs::text(actions));
-            let template = Template { environment: self.environment, scenario: &self.scenario, checks: self.checks };
+            let template = Template {
+                environment: self.environment,
+                scenario: &self.scenario,
+                checks: self.checks,
+                setup: &self.setup,
+            };
             let cluster = Cluster::start(template, rules, monitor, routing, directory.path(), number)
                 .await
                 .map_err(Error::Rig)?;
@@ -201,10 +206,13 @@ impl Runner<'_> {
                 reason = self.end() => return Err(reason),
             };
             let (mut unserved_webhooks, mut pod_webhook) = (None, None);
-            if let Some(endpoint) = run.endpoint.as_ref().filter(|_| trial.is_none() && outcome.is_ok()) {
+            if let Some(endpoint) =
+                run.endpoint.as_ref().filter(|it| it.is_needed() && trial.is_none() && outcome.is_ok())
+            {
                 let client = &run.cluster.client;
-                unserved_webhooks = endpoint.unserved(&run.webhook_calls, client).await.map_err(Error::Rig)?;
-                pod_webhook = endpoint.called_pod_webhook(client).await.map_err(Error::Rig)?;
+                let calls = Calls::read(client, endpoint).await.map_err(Error::Rig)?;
+                unserved_webhooks = endpoint.unserved(&calls, &run.webhook_calls, client).await.map_err(Error::Rig)?;
+                pod_webhook = endpoint.called_pod_webhook(&calls);
             }
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
@@ -236,6 +244,7 @@ impl Runner<'_> {
                 longest_pause: run.clock.longest_pause,
                 is_injected,
                 unserved_webhooks,
+                lost_status: run.cluster.conversions.lost_fields(),
                 pod_webhook: pod_webhook.filter(|_| state.journal.has_derived_pods()),
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,

@@ -1,10 +1,12 @@
 //! A fresh in-memory server with simulated workloads. It stops with the runtime on which it was started.
 
+use super::conversions::Conversions;
 use super::interceptor::Interceptor;
 use super::journal::Journal;
 use crate::checks::Strictness;
 use crate::error::Cause;
 use crate::invariant::Monitor;
+use crate::scenario::Action;
 use crate::state::Rules;
 use crate::{Checks, Error, Scenario};
 use apiserver::Server;
@@ -52,10 +54,12 @@ pub(crate) struct Template<'a> {
     pub environment: &'a Environment,
     pub scenario: &'a Scenario,
     pub checks: &'a Checks,
+    pub setup: &'a [Action],
 }
 
 pub(crate) struct Cluster {
     pub interceptor: Arc<Interceptor>,
+    pub conversions: Arc<Conversions>,
     /// The client of the user, who is an administrator.
     pub client: Client,
     /// A client whose writes count as those of the cluster itself.
@@ -75,7 +79,7 @@ impl Drop for Cluster {
 impl Cluster {
     /// Starts the server of the run with this number. It writes its trace and the kubeconfigs to `directory`.
     pub async fn start(
-        Template { environment, scenario, checks }: Template<'_>,
+        Template { environment, scenario, checks, setup }: Template<'_>,
         rules: Rules,
         monitor: Monitor,
         routing: Routing,
@@ -88,7 +92,9 @@ impl Cluster {
         let [operator_token, user_token] = [token()?, token()?];
         let users = format!("{operator_token},{}\n{user_token},{USER},,{}\n", identity(scenario)?, auth::MASTERS);
         let tokens = StaticTokens::parse(&users, "--service-account")?;
-        let server = new_server(environment, store.clone(), tokens, routing).await?;
+        let webhooks = Arc::new(WebhookClient::new(store.clone()).with_routing(Arc::new(routing)));
+        let conversions = Arc::new(Conversions::new(WebhookConverter::new(webhooks.clone()), setup));
+        let server = new_server(environment, store.clone(), tokens, webhooks, conversions.clone()).await?;
         let (id, started) = (format!("run-{number}"), jiff::Timestamp::now().as_microsecond());
         let run = trace::record::Run { store: id.clone(), id, started, ..Default::default() };
         server.start_trace(Tracer::new(trace::Writer::create(directory, run, MAX_TRACE)?, Box::new(|_| false))?);
@@ -116,6 +122,7 @@ impl Cluster {
         let client = Client::new(Arc::new(AsUser(interceptor.clone(), user.authenticated()))).with_user_agent(USER);
         Ok(Cluster {
             interceptor,
+            conversions,
             client,
             system,
             operator_kubeconfig,
@@ -166,17 +173,17 @@ async fn new_server(
     environment: &Environment,
     store: Arc<dyn Store>,
     fixed: StaticTokens,
-    routing: Routing,
+    webhooks: Arc<WebhookClient>,
+    converter: Arc<Conversions>,
 ) -> Result<Arc<Server>, Cause> {
     let (defaults, key) = (apiserver::Options::default(), SigningKey::from_pem(environment.signing_key.as_bytes())?);
     let accounts =
         ServiceAccounts::with_options(store.clone(), defaults.clock.clone(), ISSUER, key, TokenOptions::default());
-    let webhooks = Arc::new(WebhookClient::new(store.clone()).with_routing(Arc::new(routing)));
     let options = apiserver::Options {
         authorizer: apiserver::rbac::Rbac::open(store.clone()).await?,
         tokens: Arc::new(Tokens { fixed, accounts: Some(accounts), oidc: None, audiences: vec![ISSUER.to_owned()] }),
-        admission: Arc::new(Chain::new().with(Policies::default()).with(Webhooks::new(webhooks.clone(), false))),
-        converter: Arc::new(WebhookConverter::new(webhooks)),
+        admission: Arc::new(Chain::new().with(Policies::default()).with(Webhooks::new(webhooks, false))),
+        converter,
         client_ca: environment.authority.clone(),
         ..defaults
     };

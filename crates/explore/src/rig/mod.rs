@@ -1,6 +1,7 @@
 //! The parts of one run: a cluster, the operator's process, the user, and the record of their actions.
 
 mod cluster;
+mod conversions;
 mod interceptor;
 mod isolation;
 mod journal;

@@ -28,6 +28,11 @@ pub(crate) enum Loser {
         written: String,
         stored: String,
     },
+    /// The field belongs to the status, which a client of one version writes or reads in another.
+    StatusConversion {
+        from: String,
+        to: String,
+    },
     /// The response had the field, but a later write has changed it.
     Operator,
 }
@@ -40,6 +45,7 @@ impl fmt::Display for LostField {
             Loser::Conversion { written, stored } => {
                 write!(f, "when it is written in {written} and stored in {stored}")
             }
+            Loser::StatusConversion { from, to } => write!(f, "when it is converted from {from} to {to}"),
             Loser::Operator => f.write_str("after the operator has updated that object"),
         }
     }
@@ -103,7 +109,7 @@ fn lost_paths(path: &str, written: &Value, read: &Value) -> Vec<String> {
 }
 
 /// Returns whether a value has only the zero values that Go leaves out.
-fn is_zero(value: &Value) -> bool {
+pub(super) fn is_zero(value: &Value) -> bool {
     flatten(value, |_| false).values().all(|scalar| scalar == false || scalar == 0 || scalar == "")
 }
 

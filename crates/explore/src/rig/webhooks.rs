@@ -169,12 +169,8 @@ impl<'a> Endpoint<'a> {
         self.certificate.is_needed()
     }
 
-    /// Returns why the operator has not served its webhooks since some `earlier` calls, if it has not.
-    pub async fn unserved(&self, earlier: &Calls, client: &Client) -> Result<Option<Unserved>, Cause> {
-        if !self.is_needed() {
-            return Ok(None);
-        }
-        let calls = Calls::read(client, self).await?;
+    /// Returns why the operator has not served its webhooks between the `earlier` and the present `calls`.
+    pub async fn unserved(&self, calls: &Calls, earlier: &Calls, client: &Client) -> Result<Option<Unserved>, Cause> {
         if !calls.has_listener {
             return Ok(Some(Unserved::NoListener));
         }
@@ -188,12 +184,8 @@ impl<'a> Endpoint<'a> {
     }
 
     /// Returns a mutating webhook for Pods that the server has called.
-    pub async fn called_pod_webhook(&self, client: &Client) -> Result<Option<String>, Cause> {
-        let names = &self.certificate.pod_webhooks;
-        if names.is_empty() {
-            return Ok(None);
-        }
-        Ok(Calls::read(client, self).await?.counts.into_keys().find(|name| names.contains(name)))
+    pub fn called_pod_webhook(&self, calls: &Calls) -> Option<String> {
+        calls.counts.keys().find(|name| self.certificate.pod_webhooks.contains(*name)).cloned()
     }
 
     /// Returns the server's routes to this endpoint. They still work after the operator has injected a CA of its own.

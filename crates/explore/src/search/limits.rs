@@ -266,7 +266,8 @@ impl Search<'_> {
             let remedy = match field.loser {
                 Loser::Admission => None,
                 Loser::Conversion { .. } => Some("check the conversion, both schemas and any mutating webhook"),
-                Loser::Operator if rules.ignores(&field.object, &format!(".{}", field.path)) => continue,
+                _ if rules.ignores(&field.object, &format!(".{}", field.path)) => continue,
+                Loser::StatusConversion { .. } => Some("copy that field in the conversion, or --ignore it"),
                 Loser::Operator => {
                     Some("check its omitempty tag and any conversion, patch only what changes, or --ignore it")
                 }
