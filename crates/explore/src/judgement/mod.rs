@@ -124,6 +124,8 @@ impl Transition<'_> {
     fn may_stop(&self, fault: &Fault, workload: &Id, loses_more: bool) -> bool {
         match fault {
             Fault::StaleRestart { from, .. } => !self.baseline.is_unchanged(workload, *from..self.steps.end),
+            // The user has deleted those Pods already, and a new workload may pass through another size.
+            Fault::DeletedChild { .. } if self.deleted_child.is_some_and(|child| workload.stands_for(child)) => true,
             // The new version may roll out a configuration, or run a migration.
             Fault::Upgrade {} => self.after.is_reconfigured_since(self.before),
             // The operator may add too many Pods, and remove them again.
@@ -261,6 +263,20 @@ mod tests {
         ] {
             let [reference, actual] = [reference, actual].map(|text| text.replace('@', "Deployment:spec.replicas="));
             assert_eq!(weight(&reference, &actual, fault, Strictness::Strict), expected, "{reference}: {actual}");
+        }
+    }
+
+    #[test]
+    fn a_repair_may_stop_only_the_pods_of_the_deleted_child() {
+        let objects = "Deployment:spec.replicas=0 Service:spec.port=1";
+        let baseline = &Baseline::new(&[&run(&format!("> {objects}"), 1)], None);
+        let [before, after] = &run(&format!("{objects} > {objects} stop"), 1)[..] else { panic!() };
+        for (child, doubts) in before.objects.iter().map(|object| &object.id).zip([0, 1]) {
+            let kind = child.kind.to_string();
+            let fault = Fault::DeletedChild { group: String::new(), kind, object: "a".into(), after_restart: false };
+            let transition =
+                Transition { baseline, actions: &[], steps: 2..2, before, after, deleted_child: Some(child) };
+            assert_eq!(transition.judge(Some(&fault), Strictness::Strict).doubts.len(), doubts, "{child}");
         }
     }
 
