@@ -189,7 +189,7 @@ fn is_replaceable(name: &Id, object: &Object, random: &BTreeSet<Id>) -> bool {
     match name.builtin_kind() {
         "Job" => false,
         // A custom resource with a date in its name stands for one scheduled run, as a Job does.
-        "" if name.name.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() >= "YYYYMMDD".len()) => false,
+        "" if name.has_date() => false,
         // A finished Pod with a generated name has served as a Job.
         "Pod" if *name != object.id => object.stops_pods(None),
         "Secret" => !random.contains(name),

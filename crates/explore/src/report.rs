@@ -347,6 +347,14 @@ fn without_stack_frames(lines: Vec<String>) -> Vec<String> {
     entries.filter(|entry| !entry.iter().any(is_location)).flatten().cloned().collect()
 }
 
+/// Returns the end of a message about an object that only some runs have, if its name suggests a schedule.
+pub(crate) fn schedule_remedy(object: &Id) -> String {
+    if !object.has_date() {
+        return String::new();
+    }
+    format!("; if a schedule creates it, use one that is never due, or pass --ignore {}", object.kind)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

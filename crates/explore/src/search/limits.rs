@@ -197,7 +197,10 @@ impl Search<'_> {
                 Some(field) => _ = self.outcome.lock().report.masked.insert(id.pattern(Some(&field))),
                 None => self.doubt(
                     Some(Limit::Unstable),
-                    format!("the undisturbed runs disagree on the number of {id}, which may be a race"),
+                    format!(
+                        "the undisturbed runs disagree on the number of {id}, which may be a race{}",
+                        report::schedule_remedy(&id)
+                    ),
                 ),
             }
         }

@@ -20,7 +20,7 @@ use crate::pool::{self, Meter};
 use crate::project::{self, Commands, Project};
 use crate::recording::Recording;
 use crate::reference::{self, Reference, stuck_deletions};
-use crate::report::{missing_crds, unusable};
+use crate::report::{missing_crds, schedule_remedy, unusable};
 use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::Runner;
 use crate::scenario::{Action, Sequence};
@@ -568,10 +568,11 @@ impl Search<'_> {
 
     /// Reports a symptom that is not confirmed.
     fn unrepeated(&self, symptom: &Symptom, circumstance: &str) {
-        let message = format!("this occurred, but was not confirmed: {symptom} {circumstance}");
+        let start = format!("this occurred, but was not confirmed: {symptom} ");
+        let end = format!("{circumstance}{}", symptom.object().map(schedule_remedy).unwrap_or_default());
         let is_strict = self.runner.rules.strictness == Strictness::Strict;
         let is_serious = symptom.is_grave() || is_strict && (!symptom.is_in_status() || is_setback(symptom, None));
-        if is_serious { self.doubt(Some(Limit::Unrepeated), message) } else { self.warn(message) }
+        if is_serious { self.doubt_once(Limit::Unrepeated, &start, &end) } else { self.warn(start + &end) }
     }
 }
 

@@ -16,6 +16,11 @@ pub struct Id {
 }
 
 impl Id {
+    /// Returns whether the name has enough digits in a row for a date or a Unix time.
+    pub(crate) fn has_date(&self) -> bool {
+        self.name.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() >= "YYYYMMDD".len())
+    }
+
     pub(crate) fn of(object: &Value) -> Id {
         let group = text(&object["apiVersion"]).split_once('/').map_or("", |(group, _)| group).to_owned();
         let [namespace, name] = ["namespace", "name"].map(|key| text(&object["metadata"][key]).to_owned());
