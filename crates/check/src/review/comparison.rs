@@ -223,14 +223,9 @@ impl<'a> Comparison<'a, '_> {
             let survivors =
                 Vec::from_iter(surviving.get(&location(entry)).into_iter().flatten().copied().filter(is_copy));
             let survives = !survivors.is_empty();
-            let is_successor = |new: &&Entry| {
-                (new.manifest.name(), new.manifest.kind()) == (manifest.name(), manifest.kind())
-                    && review.keeps_deployer(entry, new.deployer)
-            };
             let (action, cause) = match self.fate(entry, false) {
                 _ if manifest.value.name().is_empty() => continue,
-                // A file that nothing deployed is now in use.
-                _ if deployer.is_unused() && added.iter().any(is_successor) => continue,
+                _ if deployer.is_unreached() && added.iter().any(|new| review.adopts(entry, new)) => continue,
                 Fate::Deleted(Trigger::Selector) => (Action::Delete, DESELECTED.to_owned()),
                 // The deployer had declared it twice.
                 _ if survivors.iter().any(|other| key(other.deployer) == key(deployer)) => continue,

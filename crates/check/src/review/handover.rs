@@ -10,6 +10,23 @@ use crate::inventory::{Deployer, Entry, Tool};
 use std::path::{Path, PathBuf};
 
 impl<'a> Review<'a> {
+    /// Returns whether an added entry is the object of a leftover that is now in use. Whatever may have applied that
+    /// leftover from outside still finds its file.
+    pub(super) fn adopts(&self, leftover: &Entry<'a>, added: &Entry<'a>) -> bool {
+        let has_root = |file| added.deployer.lineage().any(|deployer| deployer.has_read(file));
+        let is_same = match leftover.deployer.tool {
+            // The kustomization that includes a file can set its namespace.
+            Tool::User => {
+                (added.manifest.name(), added.manifest.kind()) == (leftover.manifest.name(), leftover.manifest.kind())
+            }
+            _ => {
+                self.identity(added) == self.identity(leftover)
+                    && leftover.deployer.top().root_file.as_deref().is_some_and(has_root)
+            }
+        };
+        is_same && self.keeps_deployer(leftover, added.deployer)
+    }
+
     /// Returns whether the previous deployer of an object has no reason to prune it, if `new` applies it after the change.
     pub(super) fn keeps_deployer(&self, before: &Entry<'a>, new: &Deployer) -> bool {
         let old = before.deployer;

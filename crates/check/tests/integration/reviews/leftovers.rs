@@ -150,6 +150,24 @@ fn an_adopted_leftover_is_validated_as_an_update() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
+fn a_parked_deployer_loses_nothing_when_it_is_listed_again() {
+    let (parent, child) = (application("parent", "children"), application("child", "child"));
+    let files = [
+        ("top/a.yaml", &*parent),
+        ("children/kustomization.yaml", "resources: [a.yaml]"),
+        ("children/a.yaml", &child),
+        ("child/a.yaml", CONFIG_MAP),
+        ("children/parked.yaml", &with_finalizer(APPLICATION)),
+        ("apps/a.yaml", CLAIM),
+    ];
+    for (objects, is_lost) in [(CLAIM, false), (DEPLOYMENT, true)] {
+        let edits = [("children/kustomization.yaml", "resources: [a.yaml, parked.yaml]"), ("apps/a.yaml", objects)];
+        expect(&review(&files, &edits), "data loss", is_lost);
+    }
+}
+
+#[test]
 fn a_new_file_beside_one_that_is_applied_by_hand_needs_no_kustomization() {
     let project = "{apiVersion: argoproj.io/v1alpha1, kind: AppProject, metadata: {name: a, namespace: argocd}}";
     let report = review(&[("argo/a.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP)], &[("argo/b.yaml", project)]);
