@@ -435,6 +435,8 @@ mod tests {
             (["n=3", "n=1"], ["ConfigMap:data.file=n:3\nm:3", "ConfigMap:data.file=n:1\nm:3"], false, (0, 0)),
             (["n=3", "n=1"], ["ConfigMap:data.file=n:3;m:3", "ConfigMap:data.file=n:1;m:4"], false, (0, 1)),
             (["n=3", "n=1"], ["Deployment:status.readyReplicas=3", "Deployment:status.readyReplicas=1"], false, (0, 1)),
+            (["repo=a/b/db", "repo=c/db"], ["Pod:spec.image=a/b/db:1", "Pod:spec.image=c/db:1"], false, (0, 0)),
+            (["repo=a/b/db", "repo=c/db"], ["Pod:spec.image=a/b/db:2", "Pod:spec.image=c/db:1"], false, (0, 1)),
             (["n=3", "n=1"], ["Service:spec.port=80", ""], false, (0, 1)),
             (["n=3", "n=1"], ["Service:spec.port=80", "Service:spec.port=81"], true, (1, 0)),
             (["n=3", "n=1"], ["Cache:status.phase=Ready", "Cache:status.phase=Failed"], false, (1, 0)),

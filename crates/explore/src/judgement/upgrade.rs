@@ -89,7 +89,7 @@ fn keeps_earlier_default(transition: &Transition<'_>, difference: &Symptom) -> b
         && differences::is_default(difference, &inputs::fresh(transition.actions))
 }
 
-/// Returns each word of a field that differs, with the expected one. Values of different lengths count as one word.
+/// Returns each word of a field that differs, with the expected one. If their numbers differ, the whole change is one.
 fn substitutions(difference: &Symptom) -> Vec<(&str, Option<&str>)> {
     fn words(json: &str) -> Vec<&str> {
         json.split("\\n").flat_map(|line| line.split(|it: char| !it.is_alphanumeric())).collect()
@@ -100,12 +100,26 @@ fn substitutions(difference: &Symptom) -> Vec<(&str, Option<&str>)> {
         None => {
             words(actual).into_iter().filter(|it| !it.is_empty()).chain([actual]).map(|word| (word, None)).collect()
         }
-        Some(expected) if words(actual).len() != words(expected).len() => vec![(actual, Some(expected))],
+        Some(expected) if words(actual).len() != words(expected).len() => {
+            let (old, new) = without_common_ends(actual, expected);
+            vec![(old, Some(new))]
+        }
         Some(expected) => {
             let pairs = words(actual).into_iter().zip(words(expected));
             pairs.filter(|(old, new)| old != new).map(|(old, new)| (old, Some(new))).collect()
         }
     }
+}
+
+/// Returns two texts without the characters with which both start and end.
+fn without_common_ends<'a>(first: &'a str, second: &'a str) -> (&'a str, &'a str) {
+    fn length(pairs: impl Iterator<Item = (char, char)>) -> usize {
+        pairs.take_while(|(a, b)| a == b).map(|(common, _)| common.len_utf8()).sum()
+    }
+    let start = length(first.chars().zip(second.chars()));
+    let (first, second) = (&first[start..], &second[start..]);
+    let end = length(first.chars().rev().zip(second.chars().rev()));
+    (&first[..first.len() - end], &second[..second.len() - end])
 }
 
 /// Compares the Jobs of a run that was upgraded after `step` with those of the references. Deleted ones count too.
