@@ -148,7 +148,7 @@ struct Context<'a> {
     /// The deployers of the previous revision.
     previous: &'a [Arc<Deployer>],
     names: paths::Names,
-    variables: envsubst::Variables,
+    variables: variables::Scope,
     cache: cache::Cache,
     work_trees: work_tree::WorkTrees,
     rule_files: flux::RuleFiles,
@@ -256,7 +256,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         sources,
         previous: previous.map_or(&[], |previous| &previous.deployers),
         names: focus::names(sources),
-        variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
+        variables: Default::default(),
         cache: cache::Cache::new(builds.clone(), sources.reviews.then(|| outputs.clone()), sources.timeout),
         work_trees: work_tree::WorkTrees::new(sources.timeout),
         rule_files: Default::default(),
@@ -270,6 +270,8 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
     };
     let (selection, schemas) = select(&context);
     let parsed = parallel::map(&selection.files, |file| parse(sources, file));
+    let given = sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+    context.variables = variables::Scope::given(given.collect(), parsed.iter().flatten().flatten());
     let mut built = build(&mut context, &selection, &parsed);
     let former_substitutes = previous.filter(|_| sources.reviews).map(|previous| &previous.substitutes);
     if context.follows_all()
@@ -370,7 +372,7 @@ pub fn read_current(sources: &Sources, previous: Option<&Inventory>) -> Inventor
         failures,
         removed,
         skipped,
-        secrets: build.secrets,
+        secrets: build.secrets.into_iter().chain(context.variables.secret()).collect(),
         files,
         work_tree: sources.work_tree.clone(),
         cluster_kinds: context.cluster_kinds,

@@ -33,15 +33,15 @@ pub(in crate::repository) fn finish(
 ) -> Vec<Unset> {
     let (mut post_build, mut unset) = (flux.variables(references), Vec::new());
     if let Some(post_build) = &mut post_build {
-        for name in post_build.variables.keys().filter(|name| !is_variable_name(name)) {
+        for name in post_build.scope.values.keys().filter(|name| !is_variable_name(name)) {
             let message = format!("'{name}' var name is invalid, must match '^[_[:alpha:]][_[:alpha:][:digit:]]*$'");
             let field = field::child("spec.postBuild.substitute", name);
             build.findings.push(flux.manifest.finding(Diagnostic::new(severity, &field, message)));
         }
         // A review must see that a variable has left its sources. Only a parent outside the files could still set it.
         post_build.fill_gaps(&context.variables, !context.sources.reviews || has_outside_parent);
+        build.secrets.extend(post_build.scope.secret());
     }
-    let secrets = flux.secret_variables(references);
     build.manifests.retain_mut(|manifest| {
         if is_encrypted_secret(manifest) && flux.manifest.value.at(&["spec", "decryption"]).is_none() {
             let message = "the Secret is SOPS encrypted, but the Kustomization has no spec.decryption";
@@ -56,11 +56,7 @@ pub(in crate::repository) fn finish(
         if context.follows_all() {
             post_build.doubt_defaults(&manifest.value);
         }
-        let written = [manifest.value.name(), manifest.value.namespace()].concat();
-        let copied = secrets.iter().filter(|(name, _)| written.contains(&format!("${{{name}")));
-        let result = variables::substitute(manifest, post_build);
-        manifest.conceal_in_names(&Vec::from_iter(copied.filter_map(|(_, value)| value.clone())));
-        match result {
+        match variables::substitute(manifest, post_build) {
             Ok(names) => {
                 let locate = |(name, field): (String, String)| Unset {
                     name,
@@ -73,7 +69,7 @@ pub(in crate::repository) fn finish(
                 error.severity = if post_build.is_certain { severity } else { Severity::Note };
                 let is_fatal = error.severity == Severity::Error;
                 build.findings.push(manifest.finding(error));
-                variables::substitute_cautiously(manifest, &post_build.variables);
+                variables::substitute_cautiously(manifest, &post_build.scope);
                 manifest.unknowns.is_unexpected = false;
                 !is_fatal
             }
@@ -132,7 +128,7 @@ pub(in crate::repository) fn report_variables(
         return;
     }
     let (severity, consequence) = installation.unset_variable();
-    let variables = flux.variables(references).map(|it| it.variables).unwrap_or_default();
+    let variables = flux.variables(references).map(|it| it.scope.values).unwrap_or_default();
     for Unset { name, finding } in unset.into_iter().filter(|it| !variables.contains_key(&it.name)) {
         let message = format!("variable not set: {name}; {consequence}{}", finding.message);
         build.findings.push(Finding { severity: severity.at_most(finding.severity), message, ..finding });

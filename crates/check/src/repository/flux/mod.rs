@@ -27,7 +27,7 @@ use super::fields::{given, is_true, list, text};
 use super::paths::{self, Names};
 use super::references::{self, References, reference};
 use super::source_paths::{GitSource, normalize};
-use super::variables::PostBuild;
+use super::variables::{PostBuild, Scope};
 use crate::input::place::Fragment;
 use crate::input::{Manifest, type_of};
 use crate::unknown;
@@ -226,14 +226,6 @@ impl Kustomization {
         Fragment { value, place: self.manifest.place.child("spec") }
     }
 
-    /// Returns the variables that come from Secrets.
-    pub fn secret_variables(&self, references: &References) -> Variables {
-        let sources = list(&self.manifest.value, &["spec", "postBuild", "substituteFrom"]).iter();
-        let named = sources.map(|source| reference(source, self.manifest.value.namespace()));
-        let secrets = named.filter(|[kind, ..]| *kind == "Secret");
-        secrets.flat_map(|secret| common_variables(&references.closest(secret, &self.manifest))).collect()
-    }
-
     /// Returns the variables of `spec.postBuild`, or `None` if Flux substitutes nothing.
     pub fn variables(&self, references: &References) -> Option<PostBuild> {
         let post_build = self.manifest.value.at(&["spec", "postBuild"])?;
@@ -247,7 +239,14 @@ impl Kustomization {
         let is_certain = !variables.is_empty()
             || listed.iter().any(|source| !is_true(source, &["optional"]))
             || text(post_build, &["substituteStrategy"]) == "Always";
-        let is_complete = sources.iter().all(|copies| copies.iter().any(|copy| !references::is_stub(&copy.value)));
-        (is_certain || !sources.is_empty()).then_some(PostBuild { variables, is_complete, is_certain })
+        let is_present = |copies: &Vec<&Manifest>| copies.iter().any(|copy| !references::is_stub(&copy.value));
+        let mut of_secrets = listed.iter().zip(&sources).filter(|(source, _)| text(source, &["kind"]) == "Secret");
+        let secrets = of_secrets.clone().flat_map(|(_, copies)| common_variables(copies).into_keys()).collect();
+        (is_certain || !sources.is_empty()).then_some(PostBuild {
+            scope: Scope { values: variables, secrets },
+            lacks_secret: of_secrets.any(|(_, copies)| !is_present(copies)),
+            is_complete: sources.iter().all(is_present),
+            is_certain,
+        })
     }
 }

@@ -347,3 +347,24 @@ fn a_literal_among_the_files_of_a_generator_is_not_quoted() {
     expect(&report, "the file for the key password does not exist", true);
     expect(&report, "swordfish", false);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_users_value_for_the_key_of_a_secret_is_masked() {
+    let objects = CONFIG_MAP.replace("settings", "'A-${V/./-}'");
+    let absent = FLUX.replace("name: vars", "name: absent");
+    for (files, is_secret) in [
+        (&[("flux.yaml", FLUX), ("apps/vars.yaml", VARIABLES)][..], true),
+        (&[("flux.yaml", &absent), ("apps/b.yaml", CLAIM)], true),
+        (&[("elsewhere/vars.yaml", VARIABLES)], true),
+        (&[("flux.yaml", &absent.replace("kind: Secret", "kind: ConfigMap")), ("apps/b.yaml", CLAIM)], false),
+    ] {
+        let roots = [repository(files), repository(&[files, &[("apps/a.yaml", &objects)]].concat())];
+        let variables = || [("V".to_owned(), "barracuda.example".to_owned())].into();
+        let report =
+            compare_sources(roots.each_ref().map(|root| Sources { variables: variables(), ..sources(root.path()) }));
+        expect(&report, "Invalid value", true);
+        expect(&report, "A-(masked)", is_secret);
+        expect(&report, "barracuda", !is_secret);
+    }
+}
