@@ -84,12 +84,8 @@ impl Container {
         if mount.replicas > 1 && heir.mount_at(&mount.path).is_some_and(|new| new.replicas == 0) {
             return Some("only the claim of the first replica is still mounted".to_owned());
         }
-        // A path such as `/bitnami/postgresql` is a convention of the images that have its words in their names.
-        let is_lost =
-            |word: &&str| self.image.split(['/', ':', '@']).any(|part| part == *word) && !heir.image.contains(word);
-        let word = mount.path.iter().filter_map(|word| word.to_str()).find(is_lost);
-        if let Some(word) = word.filter(|_| !has_placeholder(&heir.image)) {
-            return Some(format!("its image is no longer one of {word}, and may not use {}", mount.path.display()));
+        if !self.may_have_image_of(heir) {
+            return Some(format!("it gets another image, which may not use {}", mount.path.display()));
         }
         (!self.has_same_locations(mount, heir))
             .then(|| format!("the container's settings may move its data within or out of {}", mount.path.display()))
@@ -123,6 +119,22 @@ impl Container {
             has_same_labels: self.labels == other.labels,
             common_words: words.iter().filter(|word| others.contains(word)).count(),
         }
+    }
+
+    /// Returns whether another container may run a version or a mirror of the same image. Each publisher chooses its own
+    /// directories, as `/bitnami/redis` and `/data` show.
+    fn may_have_image_of(&self, other: &Container) -> bool {
+        let [own, others] = [self, other].map(Container::publisher);
+        let is_same_publisher = own == others || !own.is_empty() && others.starts_with(own);
+        self.program() == other.program() && is_same_publisher
+            || has_placeholder(&other.image)
+            || has_placeholder(&self.image)
+    }
+
+    /// Returns the part of its image that precedes the name, unless that is a registry or stands for an official image.
+    fn publisher(&self) -> &str {
+        let part = self.image.rsplit('/').nth(1);
+        part.filter(|part| !part.contains(['.', ':']) && *part != "library").unwrap_or_default()
     }
 
     /// Returns the name of its image, without the registry and the version.

@@ -13,6 +13,11 @@ const CONFIGURATION_EXTENSIONS: [&str; 8] = ["cfg", "cnf", "conf", "ini", "json"
 const DATABASE_EXTENSIONS: [&str; 4] = [".db", ".rdb", ".sqlite", ".sqlite3"];
 /// The directories of an image in which a program can write. They distinguish a file's path from that of a URL.
 const WRITABLE_DIRECTORIES: [&str; 9] = ["/app", "/data", "/home", "/mnt", "/opt", "/root", "/srv", "/tmp", "/var"];
+/// The directories in which an image has its programs and their settings.
+const INSTALLED_DIRECTORIES: [&str; 5] = ["/bin", "/etc", "/lib", "/sbin", "/usr"];
+/// Parts of the names of the settings whose value is the path of a URL.
+const URL_WORDS: [&str; 10] =
+    ["base_path", "context", "endpoint", "health", "http", "metrics", "prefix", "route", "uri", "url"];
 /// The starts of the lines that a configuration file ignores.
 const COMMENTS: [&str; 3] = ["#", ";", "//"];
 /// Separates the items of a command line.
@@ -118,8 +123,9 @@ impl Location {
     pub fn may_be_written(&self) -> bool {
         let name = self.setting.name();
         let is_of_option = self.setting.source.is_option() && self.path.is_absolute() && self.path.parent().is_some();
-        let is_local = WRITABLE_DIRECTORIES.iter().any(|directory| self.path.starts_with(directory));
-        !is_named_in(&name) && (is_local || is_of_option && !name.contains("url"))
+        let is_in = |directories: &[&str]| directories.iter().any(|directory| self.path.starts_with(directory));
+        let is_excused = is_in(&INSTALLED_DIRECTORIES) || URL_WORDS.iter().any(|word| name.contains(word));
+        !is_named_in(&name) && (is_in(&WRITABLE_DIRECTORIES) || is_of_option && !is_excused)
     }
 }
 

@@ -59,7 +59,7 @@ spec:
         ("swordfish", "barracuda", "barracuda", false),
         ("[local, us]", "[local]", "not compared", true),
         ("fast", "slow", "spec is immutable", true),
-        ("image: web", "image: web2", r#""severity":"warning""#, false),
+        ("image: web", "image: 'web:2'", r#""severity":"warning""#, false),
     ] {
         expect(&review(&[("a.yaml", application)], &[("a.yaml", &application.replace(old, new))]), part, is_expected);
     }

@@ -165,6 +165,12 @@ fn another_image_may_not_use_the_path_of_the_previous_one() {
     {
         expect(&edit(APPLICATION, &old, &old.replace("bitnami/postgresql:16", image)), LEFT, is_left);
     }
+    let old = deployment(CLAIM_VOLUME, "", "");
+    for (image, is_left) in
+        [("bitnami/db", true), ("other", true), ("docker.io/library/db:2", false), ("a.example/db", false)]
+    {
+        expect(&edit(APPLICATION, &old, &old.replace("image: db", &format!("image: '{image}'"))), LEFT, is_left);
+    }
 }
 
 #[test]
@@ -393,6 +399,7 @@ fn the_settings_of_a_container_select_its_data() {
         ("", "env: [{name: BASE_URL, value: /shop}, {name: DB_URL, value: 'pg://a:b@db/shop'}]", false),
         ("", "env: [{name: UPLOAD_LOCATION, value: /library}]", true),
         ("", "args: [--wal, /wal]", true),
+        ("", "args: [--metrics-path=/metrics], env: [{name: SSL_CERT_FILE, value: /etc/ssl/ca.pem}]", false),
         ("", "args: [--log=/dev/stdout], env: [{name: DB_PASSWORD, value: /a/b}, {name: TZ, value: Asia/Baku}]", false),
         ("workingDir: /data, env: [{name: TZ, value: Asia/Baku}]", "workingDir: /data", false),
         ("workingDir: /data, args: [serve, shop/a]", "workingDir: /data, args: [serve, shop/b]", true),
@@ -705,9 +712,9 @@ fn only_the_most_similar_container_replaces_a_removed_one() {
         ("docs:1", workload("Deployment", "backup", "restic", "data", "readOnly: true")),
         ("docs:1", workload("Job", "backup", "wiki:1", "data", "")),
     ] {
-        for (claim, is_left) in [("empty", true), ("data", false)] {
+        for (claim, cause) in [("empty", "shows other content"), ("data", "gets another image")] {
             let report = edit(APPLICATION, &old, &(workload("Deployment", "docs", image, claim, "") + &other));
-            expect(&report, LEFT, is_left);
+            expect(&report, cause, claim == "empty" || image != "wiki:2");
             expect(&report, r#""severity":"error""#, false);
         }
     }
@@ -742,7 +749,7 @@ fn a_component_can_leave_its_claim_behind() {
     let old = "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: a}, spec: {components: [{name: db,
         type: webservice, properties: {image: one, volumeMounts: {pvc: [{name: v, claimName: data, mountPath: /v}]}}}]}}";
     expect(&edit(APPLICATION, old, &old.replace(": data", ": other")), LEFT, true);
-    expect(&edit(APPLICATION, old, &old.replace("image: one", "image: two")), LEFT, false);
+    expect(&edit(APPLICATION, old, &old.replace("image: one", "image: 'one:2'")), LEFT, false);
 }
 
 #[test]
