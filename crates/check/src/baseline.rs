@@ -2,7 +2,8 @@
 
 use crate::finding::{Finding, Severity};
 use crate::inventory::pairing::Pairing;
-use crate::inventory::{Failure, Site};
+use crate::inventory::{Entry, Failure, Site};
+use crate::review;
 use crate::settings::Settings;
 use std::collections::HashSet;
 
@@ -17,6 +18,7 @@ pub(crate) fn merge_findings<'a>(
     before: &[Finding],
     [previous, current]: [&'a [Failure]; 2],
     pairing: &Pairing<'a>,
+    entries: &[Entry],
     settings: &Settings,
 ) {
     if !settings.reviews {
@@ -40,17 +42,34 @@ pub(crate) fn merge_findings<'a>(
         if known.contains(&key(finding)) && !has_spread {
             finding.severity = Severity::Note;
             finding.message += &format!("; {REASON}");
-        } else if finding.severity == Severity::Warning && settings.accepted.iter().any(|name| is_about(finding, name))
-        {
+        } else if finding.severity == Severity::Warning && is_accepted(finding, entries, settings) {
             finding.severity = Severity::Note;
         }
     }
     findings.extend(before.iter().filter(|finding| finding.is_missing_input()).cloned());
 }
 
-/// Returns whether a value of `--accept` names the file of a build's finding, or the kind and the name of its object.
-fn is_about(finding: &Finding, accepted: &str) -> bool {
-    let object = accepted.split('@').next().unwrap_or_default();
-    finding.file.trim_start_matches("./") == accepted
-        || object.starts_with(&format!("{}/", finding.kind)) && object.ends_with(&format!("/{}", finding.name))
+/// Returns whether `--accept` names the file of a build's finding, or each of the `entries` that it can be about.
+fn is_accepted(finding: &Finding, entries: &[Entry], settings: &Settings) -> bool {
+    if settings.accepted.iter().any(|name| finding.file.trim_start_matches("./") == name) {
+        return true;
+    }
+    let has_name = |Entry { manifest, .. }: &&Entry| {
+        manifest.kind() == finding.kind && manifest.unknowns.restore(manifest.name()) == finding.name
+    };
+    let closeness = |Entry { manifest, .. }: &Entry| {
+        let is_of_build = manifest.origin.label().is_some_and(|label| finding.message.contains(&format!("({label})")));
+        (is_of_build, manifest.file() == finding.file)
+    };
+    let namesakes = entries.iter().filter(has_name);
+    match namesakes.clone().map(closeness).max() {
+        Some(best) => {
+            let mut subjects = namesakes.filter(|entry| closeness(entry) == best);
+            subjects.all(|entry| review::is_accepted(settings, entry.manifest, &entry.deployer.site))
+        }
+        // A generated Application is no entry, and the finding has neither its namespace nor its cluster.
+        None => settings.accepted.iter().any(|name| {
+            name.starts_with(&format!("{}/", finding.kind)) && name.ends_with(&format!("/{}", finding.name))
+        }),
+    }
 }

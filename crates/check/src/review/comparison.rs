@@ -37,7 +37,7 @@ pub(super) fn compare<'a>(review: &Review<'a>, successors: &Successors<'a>, edit
         comparison.report_uncompared(uncompared);
     }
     comparison.compare_current_objects();
-    comparison.compare_removed_objects();
+    comparison.compare_removed_objects(edits);
     comparison.delete_contents();
     comparison.effects
 }
@@ -204,7 +204,7 @@ impl<'a> Comparison<'a, '_> {
     }
 
     /// Lists the objects that are deleted or orphaned.
-    fn compare_removed_objects(&mut self) {
+    fn compare_removed_objects(&mut self, edits: &Edits) {
         let review = self.review;
         let location = |entry: &Entry<'a>| (review.pairing.site(entry.deployer), review.identity(entry));
         let paired = (0..review.new.entries.len()).filter_map(|position| review.previous(position));
@@ -225,7 +225,7 @@ impl<'a> Comparison<'a, '_> {
             let survives = !survivors.is_empty();
             let (action, cause) = match self.fate(entry, false) {
                 _ if manifest.value.name().is_empty() => continue,
-                _ if deployer.is_unreached() && added.iter().any(|new| review.adopts(entry, new)) => continue,
+                _ if deployer.is_unreached() && review.is_adopted(entry, &added, edits) => continue,
                 Fate::Deleted(Trigger::Selector) => (Action::Delete, DESELECTED.to_owned()),
                 // The deployer had declared it twice.
                 _ if survivors.iter().any(|other| key(other.deployer) == key(deployer)) => continue,

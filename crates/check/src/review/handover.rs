@@ -3,28 +3,35 @@
 //! Something applies the directory of a root, or one above it, and is assumed to prune. Its path and its settings are
 //! unknown, so an object stays with it only if that holds for all of them.
 
-use super::Review;
+use super::{Edits, Review};
 use crate::input::files;
-use crate::inventory::pairing::Revision;
+use crate::input::origin::Origin;
+use crate::inventory::pairing::{Revision, shared_suffix};
 use crate::inventory::{Deployer, Entry, Tool};
 use std::path::{Path, PathBuf};
 
 impl<'a> Review<'a> {
-    /// Returns whether an added entry is the object of a leftover that is now in use. Whatever may have applied that
-    /// leftover from outside still finds its file.
-    pub(super) fn adopts(&self, leftover: &Entry<'a>, added: &Entry<'a>) -> bool {
-        let has_root = |file| added.deployer.lineage().any(|deployer| deployer.has_read(file));
-        let is_same = match leftover.deployer.tool {
-            // The kustomization that includes a file can set its namespace.
-            Tool::User => {
-                (added.manifest.name(), added.manifest.kind()) == (leftover.manifest.name(), leftover.manifest.kind())
-            }
-            _ => {
-                self.identity(added) == self.identity(leftover)
-                    && leftover.deployer.top().root_file.as_deref().is_some_and(has_root)
-            }
+    /// Returns whether the object of a leftover is missing only because the change starts to use that leftover. Whatever may
+    /// have applied it from outside still finds it in its file. `added` has the new entries.
+    pub(super) fn is_adopted(&self, leftover: &Entry<'a>, added: &[&Entry<'a>], edits: &Edits) -> bool {
+        let Entry { manifest, deployer, .. } = *leftover;
+        let root = deployer.top().root_file.as_deref();
+        let has_root = |new: &Entry| root.is_some_and(|file| new.deployer.lineage().any(|it| it.has_read(file)));
+        let is_edited = edits.files.iter().any(|(file, _)| deployer.lineage().any(|it| it.has_read(file)));
+        let is_successor = |new: &&Entry<'a>| {
+            let is_same = match deployer.tool {
+                // A kustomization can set the namespace of a file, and a release the names in a template.
+                Tool::User => {
+                    let has_template = matches!(manifest.origin, Origin::Helm { .. })
+                        && has_root(new)
+                        && shared_suffix(new.manifest.file(), manifest.file()) > 1;
+                    new.manifest.kind() == manifest.kind() && (new.manifest.name() == manifest.name() || has_template)
+                }
+                _ => self.identity(new) == self.identity(leftover) && has_root(new),
+            };
+            is_same && self.keeps_deployer(leftover, new.deployer) || !is_edited && has_root(new)
         };
-        is_same && self.keeps_deployer(leftover, added.deployer)
+        added.iter().any(is_successor)
     }
 
     /// Returns whether the previous deployer of an object has no reason to prune it, if `new` applies it after the change.

@@ -9,6 +9,7 @@ use super::watched::Watched;
 use super::{Change, Review, diff, is_accepted, loss, names, namespaces, ownership, prerequisites, volumes};
 use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
+use crate::input::files::KUSTOMIZATIONS;
 use crate::input::origin::scalar_text;
 use crate::inventory::replica::existing_claim;
 use crate::inventory::{Deployer, Entry, Hazard, Method, Retained, Tool, Update, has_argo_option, has_flux_option};
@@ -40,6 +41,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, changes
             findings.extend(unlisted_file(review, entry));
         }
         if deployer.is_unused() || deployer.request(manifest).update == Update::Skip {
+            findings.extend(before.and_then(|before| skipped_edit(before, entry)));
             continue;
         }
         let denial = projects.deny_object(entry);
@@ -136,11 +138,29 @@ fn unlisted_file(review: &Review, added: &Entry) -> Option<Finding> {
     let directory = Path::new(added.manifest.file()).parent();
     let mut in_use =
         review.new.entries.iter().filter(|entry| !entry.deployer.is_unreached() && !entry.is_applied_by_hand());
-    in_use.find(|entry| Path::new(entry.manifest.file()).parent() == directory)?;
+    if !in_use.any(|entry| Path::new(entry.manifest.file()).parent() == directory) && !is_below_overlay(review, added) {
+        return None;
+    }
     let is_accepted = is_accepted(review.settings, added.manifest, &added.deployer.site);
     let severity = if is_accepted { Severity::Note } else { Severity::Warning };
-    let message = "it is new, but nothing deploys it; list its file in a kustomization";
+    let message = "it is new, but nothing deploys it; list its file or its directory in a kustomization";
     Some(added.manifest.finding(Diagnostic::new(severity, "", message)))
+}
+
+/// Returns whether the root of a leftover, other than a chart, is below the directory of a deployed kustomization.
+fn is_below_overlay(review: &Review, leftover: &Entry) -> bool {
+    let root = leftover.deployer.root_file.as_deref().filter(|file| !file.ends_with("Chart.yaml"));
+    let directories = root.into_iter().flat_map(|file| file.ancestors().skip(2));
+    let mut files = directories.flat_map(|directory| KUSTOMIZATIONS.map(|name| directory.join(name)));
+    files.any(|file| review.new.deployers.iter().any(|it| !it.is_unreached() && it.files.contains(&file)))
+}
+
+/// Reports the edit of an object that its deployer does not update.
+fn skipped_edit(before: &Entry, after: &Entry) -> Option<Finding> {
+    let is_skipped = before.deployer.request(before.manifest).update == Update::Skip && !after.deployer.is_unreached();
+    let field = is_skipped.then(|| changed_fields(&before.manifest.value, &after.manifest.value))?.pop_first()?;
+    let message = format!("{} does not apply this edit, because it skips the existing object", after.deployer.name);
+    Some(after.manifest.finding(Diagnostic::new(Severity::Note, &field, message)))
 }
 
 /// Reports a new or edited object in a namespace with one of `quotas`. Only the cluster knows how much of that is in use.

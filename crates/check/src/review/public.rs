@@ -12,12 +12,12 @@ const FREE_FORM: &str = "annotations binaryData data elements inputs parameters 
 /// The maps of labels, quantities and other names. Their keys are free, but the API restricts their values.
 const RESTRICTED_MAPS: &str = "hard labels limits matchLabels nodeSelector requests selector";
 /// The last words of the keys that name another object, select an option, or set an amount.
-const LAST_WORDS: &str = "available chart class completions count cpu effect finalizers force group groups host \
+const LAST_WORDS: &str = "available branch chart class completions count cpu effect finalizers force group groups host \
     hostnames hosts image instances interval kind limit memory mode modes name names namespace operator \
     parallelism path policy port project protocol replicas resources revision schedule seconds size storage surge tag \
     threshold timeout type unavailable utilization verbs version weight";
 /// Other keys of that sort, whose last word is too general.
-const KEYS: &str = "repoURL runAsUser topologyKey";
+const KEYS: &str = "repoURL runAsUser topologyKey whenDeleted whenScaled";
 
 /// Returns whether a scalar or an empty collection is known not to be a credential.
 pub(super) fn is_public(field: &str, value: &Value) -> bool {
@@ -32,6 +32,7 @@ pub(super) fn is_public(field: &str, value: &Value) -> bool {
     let has_known_purpose = match keys[..] {
         _ if keys.iter().any(|key| lists(FREE_FORM, key)) => false,
         [.., parent, _] if lists(RESTRICTED_MAPS, parent) => true,
+        [.., "port", "number"] => true,
         [.., parent, "key"] => parent.ends_with("KeyRef"),
         [.., key] => lists(KEYS, key) || lists(LAST_WORDS, &last_word(key)),
         [] => false,

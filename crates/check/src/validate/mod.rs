@@ -230,7 +230,7 @@ impl<'a> Check<'a> {
             }
             self.review_interim(&review, edits, version, &mut effects, &mut judged, runner)?;
             let failures = [previous.failures, self.current.failures];
-            baseline::merge_findings(&mut findings, &previous.input.findings, failures, &pairing, settings);
+            baseline::merge_findings(&mut findings, &previous.input.findings, failures, &pairing, &all, settings);
         }
         findings.append(&mut effects.findings);
         // A change can cause a finding about an object that it does not edit.

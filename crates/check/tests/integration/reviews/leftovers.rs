@@ -189,3 +189,38 @@ fn an_unused_kustomization_may_include_a_new_deployed_file() {
         expect(&report, "nothing deploys it", is_unlisted);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_new_directory_that_no_kustomization_lists_is_named() {
+    let files =
+        [("shop.yaml", APPLICATION), ("apps/kustomization.yaml", "resources: [a.yaml]"), ("apps/a.yaml", CLAIM)];
+    for (directory, is_named) in [("apps/blog", true), ("apps/web/blog", true), ("examples/blog", false)] {
+        let [kustomization, file] = ["kustomization", "a"].map(|name| format!("{directory}/{name}.yaml"));
+        let report = review(&files, &[(&kustomization, "resources: [a.yaml]"), (&file, CONFIG_MAP)]);
+        expect(&report, "nothing deploys it", is_named);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn the_first_release_of_a_chart_deletes_nothing() {
+    let claim = CLAIM.replace("name: data", "name: '{{ .Release.Name }}'");
+    let template = format!("{{{{ if not .Values.off }}}}\n{claim}{{{{ end }}}}");
+    let files = [
+        ("flux.yaml", FLUX),
+        ("apps/a.yaml", CONFIG_MAP),
+        CHART,
+        (TEMPLATE, &template),
+        ("chart/templates/b.yaml", DEPLOYMENT),
+    ];
+    for (values, edited, is_lost) in [
+        ("{}", template.clone(), false),
+        ("{'off': true}", template.clone(), false),
+        ("{}", template.replace("1Gi", "2Gi"), false),
+        ("{}", String::new(), true),
+    ] {
+        let report = review(&files, &[("apps/b.yaml", &format!("{RELEASE}  values: {values}")), (TEMPLATE, &edited)]);
+        expect(&report, "data loss", is_lost);
+    }
+}

@@ -348,3 +348,30 @@ fn the_namespace_of_an_unchanged_application_that_deploys_itself_is_watched() {
     let files = [CHART, (TEMPLATE, &application.replace("path: apps", "path: chart"))];
     expect(&review(&files, &[]), "not known to watch", false);
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn an_edit_that_its_deployer_skips_gets_a_note() {
+    let claim = annotated(CLAIM, "kustomize.toolkit.fluxcd.io/ssa: IfNotPresent");
+    let report = review(&with_variables(&claim), &[("apps/a.yaml", &claim.replace("1Gi", "2Gi"))]);
+    assert_eq!(severities(&report, "does not apply this edit"), ["note"], "{report}");
+    expect(&review(&with_variables(&claim), &[("apps/b.yaml", CONFIG_MAP)]), "does not apply this edit", false);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_warning_of_a_build_is_accepted_only_by_its_own_name() {
+    let files = with_variables(CLAIM);
+    let objects = format!("{CONFIG_MAP}data: {{a: 'a${{UNSET}}'}}");
+    let roots = [repository(&files), repository(&[&files[..], &[("apps/b.yaml", &objects)]].concat())];
+    let [old, new] = roots.each_ref().map(|root| read_repository(&sources(root.path())));
+    for (name, severity) in [
+        ("ConfigMap/shop/settings", "note"),
+        ("ConfigMap/test/settings", "warning"),
+        ("ConfigMap/shop/settings@staging", "warning"),
+    ] {
+        let settings = Settings { reviews: true, accepted: vec![name.to_owned()], ..Settings::default() };
+        let report = run(&new, Some(&old), &settings).unwrap().json(&new.coverage);
+        assert_eq!(severities(&report, "variable not set"), [severity], "{report}");
+    }
+}
