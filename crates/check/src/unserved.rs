@@ -1,12 +1,14 @@
 //! Explains why no resource serves an object.
 
+use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::pipeline::Target;
 use crate::repository::{deploying_tool, understood};
+use crate::unknown::has_placeholder;
 use apiserver::catalogue::{Catalogue, Resource};
 use kinds::internal::other_versions;
-use object::field::{FieldError, Path};
+use object::field::Path;
 use object::internal::spelling::distance;
 use object::internal::version::selected;
 use object::{Value, names};
@@ -110,9 +112,31 @@ fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
     // The server drops the namespace if the kind is cluster-scoped.
     metadata.remove("namespace");
     let faults = object::metadata::validate(&metadata, false, names::dns1123_subdomain, &Path::ROOT.child("metadata"));
+    let faults = faults.into_iter().map(|fault| (fault.to_string(), fault.field));
     let severity = if deploying_tool(object).is_some() { Severity::Error } else { Severity::Warning };
-    let report = |fault: FieldError| Diagnostic::new(severity, &fault.field, format!("no CRD allows this: {fault}"));
-    faults.into_iter().map(|fault| report(fault).caused_by(Cause::InvalidMetadata)).collect()
+    let report =
+        |(fault, field): (String, String)| Diagnostic::new(severity, &field, format!("no CRD allows this: {fault}"));
+    faults.chain(mistyped_entries(object)).map(|fault| report(fault).caused_by(Cause::InvalidMetadata)).collect()
+}
+
+/// Returns a message and a field for each label or annotation that the server cannot decode.
+fn mistyped_entries(object: &Value) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for key in ["labels", "annotations"] {
+        let section = format!("metadata.{key}");
+        match object.at(&["metadata", key]) {
+            None | Some(Value::Null) => {}
+            // A variable can stand for the whole mapping.
+            Some(Value::String(text)) if has_placeholder(text) => {}
+            Some(Value::Object(entries)) => {
+                let mistyped = entries.iter().filter(|(_, value)| value.as_str().is_none() && !value.is_null());
+                let fields = mistyped.map(|(name, _)| field::child(&section, name));
+                found.extend(fields.map(|field| (format!("{field}: the value is not a string; quote it"), field)));
+            }
+            Some(_) => found.push((format!("{section}: the value is not a mapping"), section)),
+        }
+    }
+    found
 }
 
 /// Returns whether an object is a custom resource whose kind no CRD defines, in any version.

@@ -97,11 +97,22 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
             let named = plan.files.iter().filter(|path| cause.contains(files::name(path)));
             let mut faults = named.filter_map(|path| file::fragments(path, &context.names.of(path)).err());
             let fault: Option<Finding> = faults.next().filter(|_| cause.contains("yaml: "));
+            let fault = fault.or_else(|| repeated_key(context, plan, &cause));
             build.findings.push(fault.unwrap_or_else(|| failure(Severity::Error, &cause)));
         }
         Err(error) => build.findings.push(failure(Severity::Unreadable, &error.to_string())),
     }
     build
+}
+
+/// Finds the repeated key in a resource that has caused a failure. kustomize names neither its file nor its line.
+fn repeated_key(context: &Context<'_>, plan: &Plan, cause: &str) -> Option<Finding> {
+    let (_, rest) = cause.split_once("mapping key ")?;
+    let (key, _) = rest.split_once(" already defined")?;
+    let mut notes = plan.resources.iter().flat_map(|path| file::repeated_keys(path, &context.names.of(path)));
+    let note = notes.find(|note| note.message.contains(key))?;
+    let message = format!("kustomize fails, because the mapping key {key} is already defined");
+    Some(Finding { severity: Severity::Error, message, ..note })
 }
 
 /// Reports the patches and the images that have no effect. The output cannot show that for the kinds that a patch deletes.

@@ -217,6 +217,9 @@ fn the_metadata_of_a_custom_resource_is_checked_without_its_crd() {
         ("name: '*.example.com'", &["warning"][..]),
         ("name: a, labels: {team: Web Shop}", &["warning"]),
         ("name: a, annotations: {'owned by': shop}", &["warning"]),
+        ("name: a, annotations: {argocd.argoproj.io/sync-wave: 1}", &["warning"]),
+        ("name: a, labels: [a]", &["warning"]),
+        ("name: a, labels: {team: null}, annotations: null", &[]),
         ("name: '${NAME}', labels: {team: '${TEAM}'}", &[]),
         ("name: example.com, labels: {team: shop}", &[]),
     ] {
@@ -295,4 +298,13 @@ fn a_resource_of_unknown_scope_may_need_the_namespace_that_it_loses() {
         let report = review(&files, &[("apps/a.yaml", &resource(metadata))]);
         assert_eq!(severities(&report, "namespace not specified"), expected, "{metadata}");
     }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_repeated_key_that_stops_kustomize_is_located() {
+    let repeated = DEPLOYMENT.replace("  selector:", "  replicas: 1\n  replicas: 2\n  selector:");
+    let report = review(&with_variables(CLAIM), &[("apps/web.yaml", &repeated)]);
+    expect(&report, r#"apps/web.yaml","line":6,"message":"kustomize fails, because the mapping key"#, true);
+    assert_eq!(severities(&report, "already defined"), ["error"], "{report}");
 }
