@@ -16,6 +16,12 @@ pub(crate) fn is_named_in(line: &str) -> bool {
     line.split([' ', ':', '=']).any(is_credential)
 }
 
+/// Returns whether the value of a field is a credential, by its last key.
+pub(crate) fn is_field(field: &str) -> bool {
+    let key = field.rsplit(['.', '[']).next().unwrap_or_default();
+    has_ending(&letters(key)) && !is_reference(key)
+}
+
 /// Returns whether any word of a name denotes a credential. `key` alone does not, because selectors use it.
 fn is_credential(name: &str) -> bool {
     let mut spaced = String::new();

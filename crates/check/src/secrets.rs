@@ -148,6 +148,9 @@ impl Secrets {
                 finding.field = self.mask_keys(&finding.field);
                 finding.message = self.mask_keys(&finding.message);
             }
+            if crate::credentials::is_field(&finding.field) {
+                finding.message = mask_rejected_value(&finding.message);
+            }
             let excerpt = &finding.excerpt;
             if is_secret || !self.variables.is_empty() && self.are_revealed_by(excerpt) {
                 finding.message = self.mask_variables(&finding.message, |name| is_secret || excerpt.contains(name));
@@ -413,6 +416,18 @@ fn has(runs: &HashSet<Run>, run: &[u8]) -> bool {
 /// Returns the runs of a text. Indentation is left out, because unrelated texts have it in common.
 fn runs(text: &str) -> impl Iterator<Item = &[u8]> {
     text.lines().flat_map(|line| line.trim().as_bytes().windows(MIN_VALUE_LENGTH))
+}
+
+/// Masks the quoted value in an error of the server, unless that is empty or the name of a type.
+fn mask_rejected_value(message: &str) -> String {
+    let Some((start, rest)) = message.split_once(" value: \"") else { return message.to_owned() };
+    let length = quoted_bytes(&format!("\"{rest}"), b'"')[1..].iter().take_while(|is_quoted| **is_quoted).count();
+    match rest.split_at_checked(length) {
+        Some((value, end)) if !value.is_empty() && !end.contains("must be of type") => {
+            format!("{start} value: \"{MASK}{end}")
+        }
+        _ => message.to_owned(),
+    }
 }
 
 /// Returns for each byte of a message whether it is between two quotation marks.

@@ -368,3 +368,17 @@ fn the_users_value_for_the_key_of_a_secret_is_masked() {
         expect(&report, "barracuda", !is_secret);
     }
 }
+
+#[test]
+fn the_rejected_credential_of_a_custom_resource_is_masked() {
+    for (key, is_shown) in [("password", false), ("apiToken", false), ("existingSecret", true), ("region", true)] {
+        let properties =
+            format!("properties: {{spec: {{type: object, properties: {{{key}: {{type: string, pattern: '^a'}}}}}}}}");
+        let crd = WIDGETS.replace("type: object", &format!("type: object, {properties}"));
+        let widget =
+            format!("{{apiVersion: example.com/v1, kind: Widget, metadata: {{name: a}}, spec: {{{key}: barracuda}}}}");
+        let report = review(&[("crd.yaml", &crd)], &[("a.yaml", &widget)]);
+        assert_eq!(severities(&report, "should match"), ["error"], "{report}");
+        expect(&report, "barracuda", is_shown);
+    }
+}
