@@ -104,7 +104,9 @@ impl<'a> History<'a> {
             return None;
         }
         // `flux::check_references` reports an absent source, and an operator may create what its resource names.
-        let is_input = deploying_tool(&user.manifest.value).is_some() && matches!(kind, "ConfigMap" | "Secret");
+        let is_input = deploying_tool(&user.manifest.value).is_some()
+            && matches!(kind, "ConfigMap" | "Secret")
+            && !reference.is_in_values();
         // The cluster has what its previous objects needed. If the files have no object of a kind, it gets those elsewhere.
         let is_provided = before.used.contains(&target)
             || !self.kinds.contains(kind)

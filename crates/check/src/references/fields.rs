@@ -33,6 +33,11 @@ impl<'a> Reference<'a> {
         scoped([self.kind, self.namespace.unwrap_or(user.namespace()), self.name])
     }
 
+    /// Returns whether it is a Helm value, which the chart may not use.
+    pub fn is_in_values(&self) -> bool {
+        self.field.contains(".values.") || self.field.contains(".valuesObject.")
+    }
+
     /// Returns whether another field names the object, and this one only a key of it.
     pub fn is_indirect(&self) -> bool {
         self.field.ends_with(SUB_PATH)
@@ -44,8 +49,9 @@ pub(super) fn references(object: &Value, reviews: bool) -> Vec<Reference<'_>> {
     let mut found = Vec::new();
     match type_of(object) {
         ("", _, "Pod") | ("apps" | "batch" | "networking.k8s.io" | "gateway.networking.k8s.io" | "autoscaling", ..) => {
-            object.get("spec").into_iter().for_each(|spec| collect(spec, &mut found));
+            object.get("spec").into_iter().for_each(|spec| collect("spec", spec, &mut found));
         }
+        _ if let Some((field, pod)) = pod_spec(object).filter(|_| reviews) => collect(&field, pod, &mut found),
         _ => {}
     }
     if reviews {
@@ -103,14 +109,55 @@ pub(crate) fn inputs<'a>(field: &str, value: &'a Value, namespace: &'a str) -> V
     found
 }
 
-/// Returns the references of a custom resource or an Ingress, by the conventions of their fields: its inputs, its health
-/// checks, its project, and its ServiceAccount with the bindings.
+/// Returns the existing objects that Helm values select by the usual keys. The values are at `field`.
+fn existing<'a>(field: &str, values: &'a Value, namespace: &'a str) -> Vec<Input<'a>> {
+    const KEYS: [(&str, &str); 4] = [
+        ("existingClaim", CLAIM),
+        ("existingConfigMap", "ConfigMap"),
+        ("existingSecret", "Secret"),
+        ("existingSecretName", "Secret"),
+    ];
+    let mut found = Vec::new();
+    walk(field, "", values, &mut |field, _, section| {
+        let is_enabled = section.get("enabled") != Some(&Value::Bool(false));
+        for (key, kind) in KEYS.into_iter().filter(|_| is_enabled) {
+            // A chart can pass a value through `tpl`.
+            let Some(name) = given(section, &[key]).filter(|name| !name.contains("{{")) else { continue };
+            found.push(Input { field: field::child(field, key), target: [kind, namespace, name], is_optional: false });
+        }
+        is_enabled
+    });
+    found
+}
+
+/// Returns the references that only the conventions of their fields show. Those of a custom resource or an Ingress are its
+/// inputs, its health checks, its project, and its ServiceAccount with the bindings.
 fn settings(object: &Value) -> Vec<Reference<'_>> {
+    let namespace = object.namespace();
+    let reference = |Input { field, target: [kind, namespace, name], .. }| Reference {
+        is_setting: true,
+        namespace: Some(namespace),
+        ..Reference::new(field, kind, name, None)
+    };
+    // The Pods of a StatefulSet run without its Service, but then have no names in DNS.
+    if let (("apps", _, "StatefulSet"), Some(name)) = (type_of(object), given(object, &["spec", "serviceName"])) {
+        let field = "spec.serviceName".to_owned();
+        return vec![reference(Input { field, target: ["Service", namespace, name], is_optional: false })];
+    }
     let is_covered = is_namespaced(object).is_none() || type_of(object).2 == "Ingress";
     let Some(spec) = object.get("spec").filter(|_| is_covered) else { return Vec::new() };
-    let namespace = object.namespace();
     let mut needed = inputs("spec", spec, namespace);
     needed.extend(spec.get("decryption").into_iter().flat_map(|keys| inputs("spec.decryption", keys, namespace)));
+    let target = given(spec, &["destination", "namespace"]).or(given(spec, &["targetNamespace"])).unwrap_or(namespace);
+    // The objects of another cluster are not among those of the deployer's own.
+    let is_local = spec.get("kubeConfig").is_none()
+        && spec.get("destination").is_none_or(|it| {
+            text(it, &["name"]) == "in-cluster" || text(it, &["server"]).contains("kubernetes.default.svc")
+        });
+    for path in [&["values"][..], &["source", "helm", "valuesObject"]].into_iter().filter(|_| is_local) {
+        needed
+            .extend(spec.at(path).into_iter().flat_map(|it| existing(&format!("spec.{}", path.join(".")), it, target)));
+    }
     for (field, check) in items("spec.", spec, "healthChecks") {
         let target =
             [text(check, &["kind"]), given(check, &["namespace"]).unwrap_or(namespace), text(check, &["name"])];
@@ -125,11 +172,6 @@ fn settings(object: &Value) -> Vec<Reference<'_>> {
         let Some(name) = given(object, path) else { continue };
         needed.push(Input { field: path.join("."), target: [kind, namespace, name], is_optional: false });
     }
-    let reference = |Input { field, target: [kind, namespace, name], .. }| Reference {
-        is_setting: true,
-        namespace: Some(namespace),
-        ..Reference::new(field, kind, name, None)
-    };
     needed.into_iter().filter(|input| !input.is_optional).map(reference).collect()
 }
 
@@ -264,8 +306,8 @@ fn walk<'a>(field: &str, key: &'a str, value: &'a Value, visit: &mut dyn FnMut(&
 }
 
 /// Collects the references in the spec of a workload, a route or an autoscaler.
-fn collect<'a>(spec: &'a Value, found: &mut Vec<Reference<'a>>) {
-    walk("spec", "spec", spec, &mut |field, key, value| {
+fn collect<'a>(field: &str, spec: &'a Value, found: &mut Vec<Reference<'a>>) {
+    walk(field, "spec", spec, &mut |field, key, value| {
         let Some((kind, name_field, parts)) = target(key, value) else { return true };
         let name = text(value, &[name_field]);
         let reference = |below: &str, part| Reference {

@@ -6,6 +6,7 @@
 mod allocations;
 mod change;
 mod fields;
+mod rendered;
 
 pub(crate) use change::Change;
 pub(crate) use fields::{inputs, needs_of_pods};
@@ -24,6 +25,7 @@ use change::History;
 use fields::{Reference, containers_of, references, undeclared_probe_ports};
 use object::internal::spelling::{distance, nearest};
 use object::{Map, Value};
+use rendered::Rendered;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 const CLAIM: &str = "PersistentVolumeClaim";
@@ -33,6 +35,17 @@ pub(crate) type Name<'a> = [&'a str; 3];
 
 /// Returns the diagnostics with the positions of their entries.
 pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Settings) -> Vec<(usize, Diagnostic)> {
+    let rendered = Rendered::of(revision, settings);
+    let previous = Rendered::of(change.map(|change| change.old).unwrap_or_default(), settings);
+    let (entries, old_entries) = (rendered.entries(), previous.entries());
+    let deleted =
+        change.map(|it| [it.deleted, &previous.deleted(&rendered, &it, settings)].concat()).unwrap_or_default();
+    let change = change.map(|it| Change { old: Revision { entries: &old_entries, ..it.old }, deleted: &deleted, ..it });
+    let found = check_entries(Revision { entries: &entries, ..revision }, change, settings);
+    found.into_iter().map(|(position, diagnostic)| rendered.attribute(position, diagnostic)).collect()
+}
+
+fn check_entries(revision: Revision, change: Option<Change>, settings: &Settings) -> Vec<(usize, Diagnostic)> {
     let mut sites: BTreeMap<&Site, Vec<(usize, Entry)>> = BTreeMap::new();
     for (position, entry) in revision.entries.iter().enumerate().filter(|(_, entry)| !entry.deployer.is_unreached()) {
         sites.entry(&entry.deployer.site).or_default().push((position, *entry));

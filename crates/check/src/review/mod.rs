@@ -31,6 +31,7 @@ mod watched;
 pub use base::may_interfere;
 pub use diff::FieldChange;
 pub(crate) use edits::Edits;
+pub(crate) use rendered::placement;
 pub(crate) use renderings::Renderings;
 pub(crate) use unrelated::Unrelated;
 pub use unrelated::unreported_manifests;

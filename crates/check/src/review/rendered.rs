@@ -74,7 +74,7 @@ fn redeploys(old: &Value, new: &Value) -> bool {
 }
 
 /// Returns the settings of an Application that decide whether and where its components are applied.
-fn placement(application: &Value) -> Vec<&Value> {
+pub(crate) fn placement(application: &Value) -> Vec<&Value> {
     let parts =
         list(application, &["spec", "policies"]).iter().chain(list(application, &["spec", "workflow", "steps"]));
     let setting = |part| {

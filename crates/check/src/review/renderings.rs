@@ -54,6 +54,12 @@ impl<'a> Renderings<'a> {
         renderings
     }
 
+    /// Returns those of a single revision. [`Self::after`] renders an Application each time.
+    pub fn on_demand(revision: Revision<'a>, namespace: &'a str) -> Self {
+        let definitions = revision.entries.iter().filter(|entry| platform::is_definition(&entry.manifest.value));
+        Renderings { definitions: [Vec::new(), definitions.collect()], namespace, objects: HashMap::new() }
+    }
+
     /// Returns the Secrets among the rendered objects.
     pub fn secrets(&self) -> impl Iterator<Item = &Value> {
         self.objects
@@ -79,7 +85,7 @@ impl<'a> Renderings<'a> {
     }
 
     /// Like [`Self::before`], for the current revision.
-    pub(super) fn after(&self, entry: &Entry) -> Option<Preview> {
+    pub fn after(&self, entry: &Entry) -> Option<Preview> {
         self.objects.get(&address(entry)).map_or_else(|| self.render(1, entry), Clone::clone)
     }
 

@@ -399,3 +399,59 @@ fn a_new_health_check_must_not_misspell_its_target() {
         expect(&report, "did you mean storefront?", is_reported);
     }
 }
+
+#[test]
+fn the_pods_of_a_custom_resource_need_their_keys() {
+    let variable = "env: [{name: A, valueFrom: {configMapKeyRef: {name: settings, key: mode}}}]";
+    let rollout = web("", variable).replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
+    let report = edit(
+        APPLICATION,
+        &[&rollout, &config_map("settings", "mode: a")],
+        &[&rollout, &config_map("settings", "b: a")],
+    );
+    expect_warning(&report, Some("ConfigMap settings has no key mode"));
+}
+
+#[test]
+fn a_stateful_set_needs_its_service() {
+    let set =
+        web("", "").replace("Deployment", "StatefulSet").replace("spec: {selector", "spec: {serviceName: db, selector");
+    let service = "{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {clusterIP: None}}";
+    expect_warning(&edit(APPLICATION, &[&set, service], &[&set]), Some("this change removes Service db"));
+    expect_warning(&edit(APPLICATION, &[ACCOUNT], &[ACCOUNT, &set]), None);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_helm_value_can_name_an_existing_secret() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: login}}";
+    let remote = RELEASE.replace("GitRepository", "HelmRepository");
+    for (values, is_broken) in [("{existingSecret: login}", true), ("{existingSecret: login, enabled: false}", false)] {
+        let release = format!("{remote}  values: {{auth: {values}}}\n");
+        let report = review(&with_variables(&format!("{release}---\n{secret}")), &[("apps/a.yaml", &release)]);
+        expect(&report, "this change removes Secret login", is_broken);
+    }
+}
+
+#[test]
+fn the_objects_of_an_application_are_users_and_targets() {
+    let application =
+        "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: shop}, spec: {components: [{
+        name: front, type: webservice, traits: [{type: storage, properties: {pvc: [{name: files, mountPath: /files}]}}],
+        properties: {image: web, ports: [{port: 80, expose: true}],
+        env: [{name: A, valueFrom: {configMapKeyRef: {name: settings, key: mode}}}]}}]}}";
+    let ingress = "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: a},
+        spec: {defaultBackend: {service: {name: front, port: {number: 80}}}}}";
+    let settings = config_map("settings", "mode: a");
+    let reader = web("volumes: [{name: v, persistentVolumeClaim: {claimName: files}}]", "");
+    for (application_now, added, message) in [
+        (application.replace("key: mode", "key: node"), ACCOUNT, Some("ConfigMap settings has no key node")),
+        (application.replace("port: 80", "port: 81"), ACCOUNT, Some("Service front has no port 80")),
+        (application.replace("name: front", "name: back"), ACCOUNT, Some("this change removes Service front")),
+        (application.to_owned(), &reader, None),
+    ] {
+        let report =
+            edit(APPLICATION, &[application, ingress, &settings], &[&application_now, ingress, &settings, added]);
+        expect_warning(&report, message);
+    }
+}
