@@ -85,5 +85,20 @@ runs:
         base=("--base=$CHECK_BASE")
         flags+=("--summary=$GITHUB_STEP_SUMMARY")
       fi
-      if [ "$CHECK_PULL" = true ]; then stanchion charts pull "${base[@]}" -- "${paths[@]}"; fi
-      exec stanchion check --output github "${base[@]}" "${flags[@]}" -- "${paths[@]}"
+      # The flags that select and build the input also decide which charts are needed.
+      shared=()
+      for ((index = 0; index < ${#flags[@]}; index++)); do
+        case ${flags[index]%%=*} in
+        --remote-bases | --no-build-cache) shared+=("${flags[index]}") ;;
+        -f | --filename | --config | --exclude | --skip-kinds | --variable | --values | --build-timeout | --cache-dir)
+          shared+=("${flags[index]}")
+          if [[ ${flags[index]} != *=* ]]; then shared+=("${flags[++index]}"); fi
+          ;;
+        esac
+      done
+      pull() { stanchion charts pull "$@" "${shared[@]}" -- "${paths[@]}"; }
+      status=0
+      # A change can repair a chart that only the base needs, and the review then reports that it was not compared.
+      if [ "$CHECK_PULL" = true ]; then pull "${base[@]}" || { [ -n "$CHECK_BASE" ] && pull; } || status=1; fi
+      stanchion check --output github "${base[@]}" "${flags[@]}" -- "${paths[@]}"
+      exit "$status"

@@ -405,11 +405,31 @@ fn previous_overlays_are_built_too() {
     repository.expect("new --previous old", 1, &["spec.selector.matchLabels.team (built from new/prod)"]);
 }
 
+fn script_of_action() -> String {
+    let action = object::yaml::parse(include_bytes!("../../../../action.yml")).unwrap();
+    action.at(&["runs", "steps"]).unwrap().as_array().unwrap().last().unwrap().str_at(&["run"]).unwrap().to_owned()
+}
+
+#[test]
+#[ignore = "needs git"]
+fn the_action_pulls_the_charts_of_the_selected_input_and_always_checks() {
+    let repository = Repository::new(&[("a.yaml", &config_map("a"))]);
+    repository.commit();
+    let stand_in = r#"stanchion() { echo "$*"; [[ $* != $FAILING ]]; }"#;
+    let mut shell = repository.command("bash");
+    shell.args(["-eo", "pipefail", "-c", &format!("{stand_in}\n{}", script_of_action())]);
+    shell.env("CHECK_PATHS", "apps").env("CHECK_BASE", "HEAD").env("CHECK_PULL", "true");
+    shell.env("CHECK_ARGS", "--strict --schemas crds --exclude .stanchion --variable=A=b");
+    let pull = "charts pull --base=HEAD --exclude .stanchion --variable=A=b -- apps";
+    for (failing, code) in [("nothing", 0), ("charts pull --base*", 0), ("charts pull*", 1), ("check*", 1)] {
+        expect(shell.env("FAILING", failing), code, &[pull, "check --output github --base=HEAD --strict"]);
+    }
+}
+
 #[test]
 #[ignore = "needs git"]
 fn the_action_passes_its_inputs() {
-    let action = object::yaml::parse(include_bytes!("../../../../action.yml")).unwrap();
-    let script = action.at(&["runs", "steps"]).unwrap().as_array().unwrap().last().unwrap().str_at(&["run"]).unwrap();
+    let script = &script_of_action();
     let repository = Repository::new(&[("my app/a.yaml", &config_map("A")), ("my app/b.yaml", &config_map("B"))]);
     let path = format!("{}:/usr/bin:/bin", Path::new(PROGRAM).parent().unwrap().display());
     let mut shell = repository.command("bash");
