@@ -16,10 +16,11 @@ pub(crate) fn is_named_in(line: &str) -> bool {
     line.split([' ', ':', '=']).any(is_credential)
 }
 
-/// Returns whether the value of a field is a credential, by its last key.
+/// Returns whether the value of a field is a credential, by the last key that describes it.
 pub(crate) fn is_field(field: &str) -> bool {
-    let key = field.rsplit(['.', '[']).next().unwrap_or_default();
-    has_ending(&letters(key)) && !is_reference(key)
+    let mut keys = field.rsplit(['.', '[']).map(letters);
+    let key = keys.find(|key| key != "value" && key.parse::<usize>().is_err()).unwrap_or_default();
+    (has_ending(&key) || key.strip_suffix('s').is_some_and(has_ending)) && !is_reference(&key)
 }
 
 /// Returns whether any word of a name denotes a credential. `key` alone does not, because selectors use it.

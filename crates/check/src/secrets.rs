@@ -420,13 +420,12 @@ fn runs(text: &str) -> impl Iterator<Item = &[u8]> {
 
 /// Masks the quoted value in an error of the server, unless that is empty or the name of a type.
 fn mask_rejected_value(message: &str) -> String {
-    let Some((start, rest)) = message.split_once(" value: \"") else { return message.to_owned() };
+    const TYPES: [&str; 7] = ["array", "boolean", "integer", "null", "number", "object", "string"];
+    let Some((_, rest)) = message.split_once(" value: \"") else { return message.to_owned() };
     let length = quoted_bytes(&format!("\"{rest}"), b'"')[1..].iter().take_while(|is_quoted| **is_quoted).count();
-    match rest.split_at_checked(length) {
-        Some((value, end)) if !value.is_empty() && !end.contains("must be of type") => {
-            format!("{start} value: \"{MASK}{end}")
-        }
-        _ => message.to_owned(),
+    match rest.get(..length).filter(|value| !value.is_empty() && !TYPES.contains(value)) {
+        Some(value) => message.replace(&format!("\"{value}\""), &format!("\"{MASK}\"")),
+        None => message.to_owned(),
     }
 }
 

@@ -371,14 +371,17 @@ fn the_users_value_for_the_key_of_a_secret_is_masked() {
 
 #[test]
 fn the_rejected_credential_of_a_custom_resource_is_masked() {
-    for (key, is_shown) in [("password", false), ("apiToken", false), ("existingSecret", true), ("region", true)] {
-        let properties =
-            format!("properties: {{spec: {{type: object, properties: {{{key}: {{type: string, pattern: '^a'}}}}}}}}");
+    for (key, is_shown) in
+        [("password", false), ("apiToken", false), ("tokens", false), ("existingSecret", true), ("region", true)]
+    {
+        let properties = format!(
+            "properties: {{spec: {{type: object, properties: {{{key}: {{type: string, format: uuid, pattern: '^a'}}}}}}}}"
+        );
         let crd = WIDGETS.replace("type: object", &format!("type: object, {properties}"));
         let widget =
             format!("{{apiVersion: example.com/v1, kind: Widget, metadata: {{name: a}}, spec: {{{key}: barracuda}}}}");
         let report = review(&[("crd.yaml", &crd)], &[("a.yaml", &widget)]);
-        assert_eq!(severities(&report, "should match"), ["error"], "{report}");
+        assert_eq!(severities(&report, "must be of type uuid"), ["error"], "{report}");
         expect(&report, "barracuda", is_shown);
     }
 }
