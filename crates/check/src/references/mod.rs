@@ -359,7 +359,7 @@ fn container_ports(workload: &Manifest) -> impl Iterator<Item = &Value> {
 pub(crate) fn name(manifest: &Manifest) -> Name<'_> {
     let object = &manifest.value;
     let (kind, name) = match type_of(object) {
-        ("bitnami.com", _, "SealedSecret") => ("Secret", None),
+        ("bitnami.com", _, "SealedSecret") | ("onepassword.com", _, "OnePasswordItem") => ("Secret", None),
         ("external-secrets.io", _, "ExternalSecret") => ("Secret", given(object, &["spec", "target", "name"])),
         (_, _, kind) => (kind, None),
     };

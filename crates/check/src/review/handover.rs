@@ -17,21 +17,22 @@ impl<'a> Review<'a> {
         let Entry { manifest, deployer, .. } = *leftover;
         let root = deployer.top().root_file.as_deref();
         let has_root = |new: &Entry| root.is_some_and(|file| new.deployer.lineage().any(|it| it.has_read(file)));
-        let is_edited = edits.files.iter().any(|(file, _)| deployer.lineage().any(|it| it.has_read(file)));
+        let is_chart = deployer.tool == Tool::User && matches!(manifest.origin, Origin::Helm { .. });
+        let is_edited = || edits.files.iter().any(|(file, _)| deployer.has_read(file));
         let is_successor = |new: &&Entry<'a>| {
+            let has_kind = new.manifest.kind() == manifest.kind();
             let is_same = match deployer.tool {
-                // A kustomization can set the namespace of a file, and a release the names in a template.
-                Tool::User => {
-                    let has_template = matches!(manifest.origin, Origin::Helm { .. })
-                        && has_root(new)
-                        && shared_suffix(new.manifest.file(), manifest.file()) > 1;
-                    new.manifest.kind() == manifest.kind() && (new.manifest.name() == manifest.name() || has_template)
+                // A release has other names and values than the defaults, so only the templates can be compared.
+                _ if is_chart && has_root(new) => {
+                    !is_edited() || has_kind && shared_suffix(new.manifest.file(), manifest.file()) > 1
                 }
+                // The kustomization that includes a file can set its namespace.
+                Tool::User => has_kind && new.manifest.name() == manifest.name(),
                 _ => self.identity(new) == self.identity(leftover) && has_root(new),
             };
-            is_same && self.keeps_deployer(leftover, new.deployer) || !is_edited && has_root(new)
+            is_same && self.keeps_deployer(leftover, new.deployer)
         };
-        added.iter().any(is_successor)
+        added.iter().filter(|new| !new.deployer.is_unreached()).any(is_successor)
     }
 
     /// Returns whether the previous deployer of an object has no reason to prune it, if `new` applies it after the change.

@@ -6,6 +6,9 @@ use crate::unknown::has_placeholder;
 use object::Value;
 use std::path::{Path, PathBuf};
 
+/// Parts of the names under which registries and their mirrors have the official images.
+const OFFICIAL_IMAGES: [&str; 6] = ["cache", "docker", "hub", "library", "mirror", "proxy"];
+
 #[derive(Clone)]
 pub(super) struct Mount {
     pub volume: String,
@@ -127,14 +130,14 @@ impl Container {
         let [own, others] = [self, other].map(Container::publisher);
         let is_same_publisher = own == others || !own.is_empty() && others.starts_with(own);
         self.program() == other.program() && is_same_publisher
-            || has_placeholder(&other.image)
-            || has_placeholder(&self.image)
+            || [self, other].iter().any(|it| has_placeholder(it.program()))
     }
 
-    /// Returns the part of its image that precedes the name, unless that is a registry or stands for an official image.
+    /// Returns the part of its image that precedes the name, unless that may be a registry or has its official images.
     fn publisher(&self) -> &str {
-        let part = self.image.rsplit('/').nth(1);
-        part.filter(|part| !part.contains(['.', ':']) && *part != "library").unwrap_or_default()
+        let is_registry = |part: &str| part.contains(['.', ':']) || has_placeholder(part);
+        let is_official = |part: &str| OFFICIAL_IMAGES.iter().any(|word| part.contains(word));
+        self.image.rsplit('/').nth(1).filter(|part| !is_registry(part) && !is_official(part)).unwrap_or_default()
     }
 
     /// Returns the name of its image, without the registry and the version.

@@ -62,10 +62,9 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
         }))
     };
 
-    let pairs = || review.new.entries.iter().zip(&current).zip(&review.pairing.previous);
     // Each added container, and whether its whole workload is new.
     let mut added = Vec::new();
-    for ((new, after), position) in pairs() {
+    for ((new, after), position) in review.new.entries.iter().zip(&current).zip(&review.pairing.previous) {
         let is_new =
             |it: &&Container| position.is_none_or(|old| previous[old].containers.iter().all(|own| own.name != it.name));
         added.extend(after.containers.iter().filter(is_new).map(|it| (&new.deployer.site, it, position.is_none())));
@@ -80,8 +79,12 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
     };
 
     let mut findings = Vec::new();
-    for ((new, after), position) in pairs().filter(|((new, _), _)| !review.renderings.is_unknown(new)) {
-        let Some(old) = *position else { continue };
+    let paired = review.pairing.previous.iter().enumerate().filter_map(|(position, old)| Some((position, (*old)?)));
+    for (position, old) in paired.chain(review.pairing.adopted.iter().copied()) {
+        let (new, after) = (&review.new.entries[position], &current[position]);
+        if review.renderings.is_unknown(new) {
+            continue;
+        }
         let (site, before) = (&new.deployer.site, &previous[old]);
         let after = Vec::from_iter(after.containers.iter().chain(successors(site, before, false)));
         // The message names a volume of the previous version.

@@ -7,7 +7,7 @@ use super::storage::{Storage, may_bind_host_path};
 use crate::input::{pod_spec_path, type_of};
 use crate::inventory::Entry;
 use crate::inventory::replica::first_ordinal;
-use crate::platform::Preview;
+use crate::platform::{self, Preview};
 use crate::repository::fields::{given, is_true, list, spec_of, text};
 use crate::review::edits::shares_objects;
 use crate::review::loss::has_unknown_controller;
@@ -51,7 +51,7 @@ impl Volumes {
         }
         let of_entry = |entry: &Entry| {
             let site = &entry.deployer.site;
-            let objects = match review.renderings.is_affected(entry) {
+            let objects = match platform::is_application(&entry.manifest.value) {
                 true => Cow::Owned(render(review.renderings, entry).unwrap_or_default().objects),
                 false => Cow::Borrowed(std::slice::from_ref(&entry.manifest.value)),
             };

@@ -161,10 +161,30 @@ fn a_parked_deployer_loses_nothing_when_it_is_listed_again() {
         ("children/parked.yaml", &with_finalizer(APPLICATION)),
         ("apps/a.yaml", CLAIM),
     ];
-    for (objects, is_lost) in [(CLAIM, false), (DEPLOYMENT, true)] {
-        let edits = [("children/kustomization.yaml", "resources: [a.yaml, parked.yaml]"), ("apps/a.yaml", objects)];
-        expect(&review(&files, &edits), "data loss", is_lost);
+    let listed = ("children/kustomization.yaml", "resources: [a.yaml, parked.yaml]");
+    let renamed = ("apps/kustomization.yaml", "{namePrefix: a-, resources: [a.yaml]}");
+    let omitted = [("apps/kustomization.yaml", "resources: [b.yaml]"), ("apps/b.yaml", CONFIG_MAP)];
+    for (edits, is_lost) in [
+        (&[listed][..], false),
+        (&[listed, ("apps/a.yaml", DEPLOYMENT)], true),
+        (&[listed, renamed], true),
+        (&[listed, omitted[0], omitted[1]], true),
+        (&[renamed], true),
+        (&omitted, true),
+    ] {
+        expect(&review(&files, edits), "data loss", is_lost);
     }
+    let volume = "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}], containers";
+    let workload = DEPLOYMENT.replace("containers", volume);
+    let files = [&files[..], &[("apps/b.yaml", &*workload)]].concat();
+    expect(&review(&files, &[listed, ("apps/b.yaml", DEPLOYMENT)]), "is left behind", true);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_new_kustomization_can_move_a_leftover_to_another_namespace() {
+    let edits = [("own/kustomization.yaml", "{namespace: prod, resources: [a.yaml]}")];
+    assert_eq!(review_leftovers(&[("own/a.yaml", CLAIM)], &edits), ["warning"]);
 }
 
 #[test]

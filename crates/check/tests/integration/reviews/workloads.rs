@@ -166,9 +166,16 @@ fn another_image_may_not_use_the_path_of_the_previous_one() {
         expect(&edit(APPLICATION, &old, &old.replace("bitnami/postgresql:16", image)), LEFT, is_left);
     }
     let old = deployment(CLAIM_VOLUME, "", "");
-    for (image, is_left) in
-        [("bitnami/db", true), ("other", true), ("docker.io/library/db:2", false), ("a.example/db", false)]
-    {
+    for (image, is_left) in [
+        ("bitnami/db", true),
+        ("other", true),
+        ("docker.io/library/db:2", false),
+        ("a.example/db", false),
+        ("a.example/proxy/db", false),
+        ("${REGISTRY}/db", false),
+        ("${REGISTRY}/bitnami/db", true),
+        ("bitnami/db:${TAG}", true),
+    ] {
         expect(&edit(APPLICATION, &old, &old.replace("image: db", &format!("image: '{image}'"))), LEFT, is_left);
     }
 }
@@ -780,4 +787,17 @@ fn an_unchanged_object_can_be_accepted() {
         assert_eq!(severities(&report, LEFT), [severity], "{report}");
         expect(&report, "no change is named", severity == "warning");
     }
+}
+
+#[test]
+fn a_config_map_can_select_the_data_of_an_unchanged_component() {
+    let variable = "{name: PGDATA, valueFrom: {configMapKeyRef: {name: settings, key: a}}}";
+    let mounts = "volumeMounts: {pvc: [{name: v, claimName: data, mountPath: /v}]}";
+    let component = format!("{{name: db, type: webservice, properties: {{image: db, env: [{variable}], {mounts}}}}}");
+    let application = format!(
+        "{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: a}}, spec: {{components: [{component}]}}}}"
+    );
+    let old = format!("{application}\n---\n{CONFIG_MAP}data: {{a: /v/one, b: slow}}");
+    expect(&edit(APPLICATION, &old, &old.replace("/v/one", "/v/two")), LEFT, true);
+    expect(&edit(APPLICATION, &old, &old.replace("slow", "fast")), LEFT, false);
 }
