@@ -472,6 +472,31 @@ def test_an_edit_that_writes_two_objects_gets_crashes_although_another_comes_fir
     expect(finding["summary"], "ConfigMap default/copy", "data.level", "is killed")
 
 
+@long
+def test_each_edit_gets_a_crash_and_a_failed_write(work: Path) -> None:
+    for bug, fault in [("records-first", "is killed"), ("tries-image-once", "fails once")]:
+        arguments = [with_field(work, "image: {type: string}"), f"--operator=./rollouts.py {bug}", "--edits=2", "small.yaml", "-ojson"]
+        [finding] = json.loads(explore(work, 1, *arguments).stdout)["findings"]
+        expect(" ".join([finding["summary"], *finding["alsoIf"]]), "Deployment default/db", "image", fault)
+
+
+@long
+def test_an_ignored_edit_is_no_result_although_it_fails_in_a_new_cluster(work: Path) -> None:
+    crd = with_field(work, "nodeSelector: {type: object, additionalProperties: {type: string}}")
+    for bug, code in [("keeps-selector", 2), ("", 0)]:
+        result = explore(work, code, crd, f"--operator=./rollouts.py {bug}", "--oracle=history", "--edits=2", "small.yaml")
+        assert ("get that value only in a new cluster" in result.stderr) == bool(bug), result.stderr
+
+
+def test_a_replay_has_no_result_if_the_operator_ignores_its_step(work: Path) -> None:
+    (work / "next.yaml").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, image: next"))
+    crash = {"type": "crash", "write": {"verb": "update", "resource": "deployments", "nth": 1}}
+    replay = {"stanchionReplay": 2, "scenario": {"operator": "./rollouts.py keeps-image", "steps": ["small.yaml", f"{work}/next.yaml"]}}
+    (work / "replay").write_text(json.dumps(replay | {"children": {"Deployment": 1}, "perturbation": {"step": 2, "fault": crash}}))
+    result = explore(work, 2, f"--replay={work}/replay", with_field(work, "image: {type: string}"))
+    expect(result.stderr, "no longer writes anything in step 2")
+
+
 def explore_project(work: Path, code: int, samples: dict[str, str], *arguments: str, **tools: str) -> subprocess.CompletedProcess[str]:
     """Explores a project whose default kustomization leaves out the CRD. Each of `tools` is a shell script."""
     files = {

@@ -15,8 +15,16 @@ pub(crate) struct Planned<'a> {
     pub rank: Rank,
     /// Whether a pass does not need it.
     pub is_extra: bool,
+    /// Whether the operator writes another object after the write that gets the fault.
+    pub is_partial: bool,
     pub actions: &'a [Action],
     pub perturbation: &'a Perturbation,
+}
+
+impl Planned<'_> {
+    fn is_edit(&self, step: usize) -> bool {
+        self.actions.get(step.wrapping_sub(1)).is_some_and(|action| !action.edits.is_empty())
+    }
 }
 
 /// Returns a new rank for each perturbation, so that every case is tried once before any is tried in another variant.
@@ -39,16 +47,14 @@ pub(crate) fn ranks(planned: &[Planned<'_>]) -> Vec<Rank> {
 /// Returns the rank of a perturbation that is the first of its case.
 fn first_rank(planned: &Planned<'_>) -> Rank {
     let Perturbation { step, fault, early_step } = planned.perturbation;
-    let is_edit =
-        |step: usize| planned.actions.get(step.wrapping_sub(1)).is_some_and(|action| !action.edits.is_empty());
     match fault {
         // The operator sees the manifest from before the edit, and the objects that the edit has added.
-        Fault::StaleRestart { from, before: None, .. } if is_edit(*from) => 0,
+        Fault::StaleRestart { from, before: None, .. } if planned.is_edit(*from) => 0,
         Fault::Crash { write } if *step > 0 && !early_step => match (write.verb.as_str(), write.resource.as_str()) {
             // A deleted object cannot be read again, and generated values such as a key and its certificate must match.
             ("delete", _) | ("create", "secrets") => 0,
-            // A restarted operator can no longer see that the settings have changed, and may not roll their Pods.
-            (_, "configmaps" | "secrets") if is_edit(*step) => 0,
+            // A restarted operator may take that write, such as new settings or a status, as a sign that all is done.
+            _ if planned.is_partial && planned.is_edit(*step) => 0,
             ("create", _) => 1,
             _ => planned.rank + 2,
         },
@@ -64,13 +70,18 @@ fn case(planned: &Planned<'_>) -> String {
         let steps = planned.actions.iter().take(step).rev().take(2);
         steps.map(Action::to_string).collect::<Vec<_>>().join(" ")
     };
+    // The replicas of an object differ only in their numbers.
+    let without_numbers = || format!("{fault:?} {early_step}").replace(|c: char| c.is_ascii_digit(), "");
     match fault {
         Fault::StaleRestart { from, before, .. } => format!("stale {} {}", action(*from), before.is_some()),
         // Each edit has other objects for the new version to take over, or to change.
         Fault::Upgrade {} => format!("upgrade {step} {}", Sequence::describe(planned.actions)),
-        // The replicas of an object differ only in their numbers.
+        // Each field can have code of its own.
+        Fault::Crash { .. } if planned.is_partial && planned.is_edit(*step) => {
+            format!("{} {}", without_numbers(), action(*step))
+        }
         _ if fault.trigger().is_some() || matches!(fault, Fault::FailedRead { .. } | Fault::DeletedChild { .. }) => {
-            format!("{fault:?} {early_step}").replace(|c: char| c.is_ascii_digit(), "")
+            without_numbers()
         }
         _ => format!("{fault:?} {early_step} {}", action(*step)),
     }
@@ -93,6 +104,7 @@ mod tests {
         let planned = perturbations.iter().map(|(rank, perturbation)| Planned {
             rank: *rank,
             is_extra: perturbation.step > 3,
+            is_partial: perturbation.fault.trigger().is_some_and(|write| write.resource == "configmaps"),
             actions: &actions,
             perturbation,
         });
@@ -117,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_after_edited_settings_comes_first() {
+    fn a_crash_that_leaves_an_edit_half_done_comes_first() {
         let update = |resource: &str| Fault::Crash {
             write: Point { verb: "update".into(), resource: resource.into(), object: None, nth: 1 },
         };

@@ -59,13 +59,21 @@ impl Reference {
     /// Returns whether a perturbation is to run. Other sequences cover the steps that this one shares with them, but not
     /// an edit of the objects that an earlier version has created.
     pub fn includes(&self, perturbation: &Perturbation) -> bool {
-        let is_essential = matches!(perturbation.fault, Fault::Crash { .. }) || perturbation.fault.is_at_rest();
+        let fault = &perturbation.fault;
+        let is_essential = matches!(fault, Fault::Crash { .. } | Fault::InternalError { .. }) || fault.is_at_rest();
         let (sequence, step) = (&self.sequence, perturbation.last_step());
         if step < sequence.first_new {
             let precedes_edit = sequence.actions.get(step).is_some_and(|next| !next.edits.is_empty());
             return matches!(perturbation.fault, Fault::Upgrade {}) && precedes_edit;
         }
         !sequence.is_extra(step) || is_essential && !perturbation.early_step
+    }
+
+    /// Returns whether the operator writes another object after a write at which a perturbation has its fault.
+    pub fn interrupts_work(&self, perturbation: &Perturbation) -> bool {
+        let runs = self.runs.read();
+        let mut writes = runs[0].activities.get(perturbation.step).into_iter().flat_map(|it| it.partial_writes());
+        perturbation.fault.trigger().is_some_and(|point| writes.any(|write| write.matches(point)))
     }
 
     /// Returns the number of steps before the first command that changes an object. Up to there, the manifests

@@ -339,7 +339,8 @@ pub(crate) struct Sequence {
     pub actions: Vec<Action>,
     /// The first step that no earlier sequence has in this place.
     pub first_new: usize,
-    /// The first step whose faults are extra: it gets only crashes, restarts and deleted children, as far as the time allows.
+    /// The first step whose faults are extra: it gets only crashes, failed writes, restarts and deleted children, as far as
+    /// the time allows.
     pub first_extra: Option<usize>,
     /// Whether the new steps apply further samples of a project, which have to work like the given steps.
     pub adds_sample: bool,

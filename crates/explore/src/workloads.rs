@@ -1,7 +1,7 @@
 //! Decides whether the Pods of the operator's workloads would run on a real node.
 
 use crate::generate;
-use crate::state::{Checkpoint, Id, Object, is_within, text};
+use crate::state::{Checkpoint, Id, Object, flatten, is_within, text};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -188,6 +188,25 @@ pub(crate) fn is_left_to_others((missing, key): &Need, states: &[Checkpoint]) ->
         object.fields.iter().any(|(path, value)| is_within(path, parent) && *value == *missing.name)
     };
     key.iter().chain([&missing.name]).any(|name| name.contains(generate::WORD)) || objects().any(|it| requests(it))
+}
+
+/// Returns the workloads whose Pod template has a part of an edit's `value` in a `fresh` cluster, and is the same before
+/// and after that edit in an existing one.
+pub(crate) fn without_value<'a>(value: &Value, edited: [&Checkpoint; 2], fresh: &'a Checkpoint) -> Vec<&'a Id> {
+    let parts = Vec::from_iter(flatten(value, |_| false).into_iter().map(|(_, part)| part));
+    let is_ignored = |workload: &&Arc<Object>| {
+        let [Some(before), Some(after)] = edited.map(|state| state.objects.iter().find(|it| it.id == workload.id))
+        else {
+            return false;
+        };
+        let mut received = template(workload).filter(|(_, field)| parts.contains(field));
+        template(before).eq(template(after)) && received.any(|(path, field)| after.fields.get(path) != Some(field))
+    };
+    fresh.objects.iter().filter(|it| it.id.is_workload()).filter(is_ignored).map(|workload| &workload.id).collect()
+}
+
+fn template(workload: &Object) -> impl Iterator<Item = (&String, &Value)> {
+    workload.fields.iter().filter(|(path, _)| is_within(path, ".spec.template"))
 }
 
 #[cfg(test)]

@@ -177,6 +177,15 @@ impl Activity {
     pub fn count_reads(&self, point: &Point) -> usize {
         self.reads.iter().filter(|(read, _)| read.matches(point)).map(|(_, count)| count).sum()
     }
+
+    /// Returns the writes after which a crash leaves work undone, because another object is written later. A status can
+    /// be derived again, so it is no such work.
+    pub fn partial_writes(&self) -> impl Iterator<Item = &Write> {
+        let is_partial = |(index, write): &(usize, &Write)| {
+            self.writes[index + 1..].iter().any(|later| later.id != write.id && !later.resource.ends_with("/status"))
+        };
+        self.writes.iter().enumerate().filter(is_partial).map(|(_, write)| write)
+    }
 }
 
 impl Journal {

@@ -45,8 +45,8 @@ struct Tried {
     coverage: Coverage,
     /// For each of the two steps up to the first that is not known to be right, the objects that it creates or deletes.
     turnover: Vec<BTreeSet<(Id, bool)>>,
-    /// The resource of each object that the operator writes after the edit, other than the edited ones.
-    written: Vec<String>,
+    /// Whether a crash can leave the operator's reaction to the edit half done.
+    is_divisible: bool,
     /// All the objects that it writes after the edit.
     objects: BTreeSet<Id>,
     /// The objects that the operator adds after the edit, if that step is right.
@@ -55,7 +55,7 @@ struct Tried {
 
 impl From<Coverage> for Tried {
     fn from(coverage: Coverage) -> Tried {
-        Tried { coverage, turnover: Vec::new(), written: Vec::new(), objects: BTreeSet::new(), added: Vec::new() }
+        Tried { coverage, turnover: Vec::new(), is_divisible: false, objects: BTreeSet::new(), added: Vec::new() }
     }
 }
 
@@ -177,22 +177,18 @@ impl History<'_> {
         Ok(selected.into_iter().map(follow_up).collect())
     }
 
-    /// Selects the first effective edit for all faults. Each edit that creates or deletes another object than the
-    /// earlier ones gets the restarts, with its revert: an interrupted or repeated deletion is what loses data. So does,
-    /// without its revert, each edit that writes another combination of objects, between which the operator can crash.
-    /// Every effective edit precedes and follows an upgrade.
+    /// Returns a sequence for each effective edit, because each field can have code of its own. The first one gets all
+    /// faults, and the others get the essential ones. A revert follows if either creates or deletes another object than the
+    /// earlier edits: an interrupted or repeated deletion is what loses data. The most promising sequences come first.
     fn sequences(&self, cases: &[Case], tried: &[Tried]) -> Result<Vec<Sequence>, Error> {
         let first = tried.iter().position(|result| result.coverage == Coverage::Applied);
-        let (mut covered, mut combinations) = (BTreeSet::new(), BTreeSet::new());
+        let mut covered = BTreeSet::new();
         let mut sequences = Vec::new();
         for (index, (case, result)) in cases.iter().zip(tried).enumerate() {
             let known = covered.len();
             covered.extend(result.turnover.iter().flatten());
             let is_new = covered.len() > known;
-            let is_applied = result.coverage == Coverage::Applied;
-            let is_divisible = is_applied && result.written.len() > 1 && combinations.insert(&result.written);
-            let follows_upgrade = is_applied && self.search.checks.upgrade_from.is_some();
-            if !is_new && !is_divisible && !follows_upgrade && Some(index) != first {
+            if !is_new && result.coverage != Coverage::Applied {
                 continue;
             }
             let mut actions = self.steps(case)?;
@@ -200,11 +196,13 @@ impl History<'_> {
             if is_new && result.turnover.len() > 1 {
                 actions.push(actions[case.sample].clone());
             }
-            let first_extra = Some(first_new + usize::from(Some(index) == first));
-            sequences.push(Sequence { first_extra, ..Sequence::new(actions, first_new) });
+            let is_first = Some(index) == first;
+            let first_extra = Some(first_new + usize::from(is_first));
+            let order = (!is_first, !is_new, !result.is_divisible);
+            sequences.push((order, Sequence { first_extra, ..Sequence::new(actions, first_new) }));
         }
-        sequences.sort_by_key(|sequence| sequence.is_extra(sequence.first_new));
-        Ok(sequences)
+        sequences.sort_by_key(|(order, _)| *order);
+        Ok(sequences.into_iter().map(|(_, sequence)| sequence).collect())
     }
 
     /// Returns the edits of each custom resource, in the first step that applies it in each API version.
@@ -292,13 +290,12 @@ impl History<'_> {
         }
         self.doubt_silent_stop(case, &actions[..actions.len() - 1], &run)?;
         let steps = (actions.len() - 1..).take(right_steps);
-        let writes = run.activities.get(actions.len() - 1).into_iter().flat_map(|activity| &activity.writes);
-        let others = writes.clone().filter(|write| !actions[case.sample].declares(&write.id));
-        let written = BTreeSet::from_iter(others.map(|write| (&write.resource, &write.id)));
+        let activity = run.activities.get(actions.len() - 1);
+        let writes = activity.into_iter().flat_map(|activity| &activity.writes);
         Ok(Tried {
             coverage,
             turnover: steps.map(|step| reference::turnover(&run, step)).collect(),
-            written: written.into_iter().map(|(resource, _)| resource.clone()).collect(),
+            is_divisible: activity.is_some_and(|activity| activity.partial_writes().next().is_some()),
             objects: writes.map(|write| write.id.clone()).collect(),
             added: if right_steps > 0 { added_objects(&run, actions.len() - 1) } else { Vec::new() },
         })
@@ -313,9 +310,10 @@ impl History<'_> {
         }
         let (fresh, failure) = (self.fresh_state(actions)?, self.silent_failure_when_new(actions)?);
         let has_failed = failure.is_some();
-        // An operator that needed no object without the field would have deleted those of the edited cluster.
+        // An operator that needed no object without the field would have deleted those of the edited cluster, except data.
         let is_stopped_by_removal = failure.as_ref().is_some_and(|failure| failure.is_idle)
             && case.candidate.edit.as_ref().is_some_and(|edit| edit.value.is_none() && !edit.pauses())
+            && course.children().keys().any(|kind| !["PersistentVolumeClaim", "Secret"].contains(&kind.as_str()))
             && run.activities[actions.len()].writes.iter().all(|write| action.declares(&write.id));
         let is_independent_of_pods = failure.is_some_and(|failure| failure.is_independent_of_pods);
         let fails_when_new = |id: &Id| match &fresh {
@@ -363,6 +361,26 @@ impl History<'_> {
                 stalled,
                 &format!(" after `{action}`, although the status is ready"),
             );
+        }
+        Ok(())
+    }
+
+    /// Records a doubt if the last of some steps is an edit whose value only the workload of a new cluster gets. That
+    /// cluster has failed, as with a node selector that matches no node, so its other differences prove nothing.
+    fn doubt_ignored_edit(&self, case: &Case, actions: &[Action], run: &Recording) -> Result<(), Error> {
+        let value = case.candidate.edit.as_ref().and_then(|edit| edit.value.as_ref());
+        let (Some(value), Some(fresh)) = (value, self.state_when_new(actions)?) else { return Ok(()) };
+        let [before, after] = [actions.len() - 1, actions.len()].map(|step| &run.checkpoints[step]);
+        if !evidence::problems(after).is_subset(&evidence::problems(before)) {
+            return Ok(());
+        }
+        for workload in workloads::without_value(value, [before, after], &fresh) {
+            let message = format!(
+                "the operator may ignore `{}`: the Pods of {workload} get that value only in a new cluster; apply the \
+                change, reject it in the CRD, or report it in a condition",
+                actions[actions.len() - 1]
+            );
+            self.search.doubt(Some(Limit::Unverified), message);
         }
         Ok(())
     }
@@ -457,6 +475,9 @@ impl History<'_> {
                     }
                     let shared = run.activities.get(step - 1);
                     self.search.note_rejections(&inputs::fresh(&actions[..step]), &unresolved, shared);
+                    if step == edit_step {
+                        self.doubt_ignored_edit(case, &actions[..step], run)?;
+                    }
                     // The revert must still repair what the edit has broken.
                     coverage = Coverage::Inconclusive;
                 }

@@ -28,6 +28,7 @@ impl Search<'_> {
             let cases = planned.iter().map(|(rank, reference, perturbation)| Planned {
                 rank: *rank,
                 is_extra: reference.sequence.is_extra(perturbation.last_step()),
+                is_partial: reference.interrupts_work(perturbation),
                 actions: &reference.sequence.actions,
                 perturbation,
             });

@@ -74,6 +74,8 @@ pub(super) struct Failure {
     pub is_independent_of_pods: bool,
     /// Whether the operator does nothing, and reports no problem.
     pub is_idle: bool,
+    /// The last state that the cluster has reached.
+    pub state: Option<Arc<Checkpoint>>,
 }
 
 pub(super) enum Comparison {
@@ -245,8 +247,9 @@ impl<'a> History<'a> {
             } else {
                 let is_independent_of_pods = shortcoming::fails_without_pods(sample.course());
                 let is_idle = shortcoming::is_idle(sample.course());
-                let Recording { symptoms, unresolved, .. } = sample;
-                fresh.failure = Some(Failure { symptoms, unresolved, is_independent_of_pods, is_idle });
+                let Recording { symptoms, unresolved, mut checkpoints, .. } = sample;
+                let state = checkpoints.pop().map(Arc::new);
+                fresh.failure = Some(Failure { symptoms, unresolved, is_independent_of_pods, is_idle, state });
             }
         }
         Ok(fresh.clone())
@@ -257,6 +260,12 @@ impl<'a> History<'a> {
         let mut state = self.sample(actions, 0)?.states.into_iter().next();
         state.iter_mut().for_each(|state| state.objects.retain(|object| !reference::is_past_job(object)));
         Ok(state)
+    }
+
+    /// Like [`Self::fresh_state`], also if that cluster has failed.
+    pub fn state_when_new(&self, actions: &[Action]) -> Result<Option<Arc<Checkpoint>>, Error> {
+        let Fresh { states, failure, .. } = self.sample(actions, 0)?;
+        Ok(states.into_iter().next().map(Arc::new).or_else(|| failure?.state))
     }
 
     /// Returns the failure of a new cluster in which the operator has stopped without an exit or a rejected request.

@@ -453,6 +453,12 @@ impl Search<'_> {
                 self.doubt(Some(Limit::MissingWork), message);
             }
         }
+        let faulted =
+            replay.perturbation.as_ref().filter(|it| it.fault.trigger().is_some() && !replay.children.is_empty());
+        let is_idle = |step: &usize| runs[0].activities.get(*step).is_some_and(|activity| activity.writes.is_empty());
+        if let Some(step) = faulted.map(|it| it.step).filter(|step| *step > 0).filter(is_idle) {
+            self.doubt(Some(Limit::MissingWork), format!("the operator no longer writes anything in step {step}"));
+        }
         // The first format has no record of the objects, but a fault at a write names one of their resources.
         let point =
             replay.perturbation.as_ref().and_then(|it| it.fault.trigger()).filter(|_| replay.children.is_empty());
