@@ -18,7 +18,9 @@ impl<'a> Review<'a> {
         let root = deployer.top().root_file.as_deref();
         let has_root = |new: &Entry| root.is_some_and(|file| new.deployer.lineage().any(|it| it.has_read(file)));
         let is_chart = deployer.tool == Tool::User && matches!(manifest.origin, Origin::Helm { .. });
-        let is_edited = || edits.files.iter().any(|(file, _)| deployer.has_read(file));
+        // The build of a chart that is also a dependency does not record its files.
+        let is_in_chart = |file: &Path| root.and_then(Path::parent).is_some_and(|chart| file.starts_with(chart));
+        let is_edited = || edits.files.iter().any(|(file, _)| is_in_chart(file) || deployer.has_read(file));
         let is_successor = |new: &&Entry<'a>| {
             let has_kind = new.manifest.kind() == manifest.kind();
             let is_same = match deployer.tool {

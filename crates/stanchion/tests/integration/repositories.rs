@@ -421,8 +421,12 @@ fn the_action_pulls_the_charts_of_the_selected_input_and_always_checks() {
     shell.env("CHECK_PATHS", "apps").env("CHECK_BASE", "HEAD").env("CHECK_PULL", "true");
     shell.env("CHECK_ARGS", "--strict --schemas crds --exclude .stanchion --variable=A=b");
     let pull = "charts pull --base=HEAD --exclude .stanchion --variable=A=b -- apps";
-    for (failing, code) in [("nothing", 0), ("charts pull --base*", 0), ("charts pull*", 1), ("check*", 1)] {
-        expect(shell.env("FAILING", failing), code, &[pull, "check --output github --base=HEAD --strict"]);
+    let check = "check --output github --base=HEAD --strict";
+    let [once, twice] = [&[pull, check][..], &[pull, "charts pull --exclude .stanchion", check]];
+    for (failing, code, commands) in
+        [("nothing", 0, once), ("check*", 1, once), ("charts pull --base*", 0, twice), ("charts pull*", 1, twice)]
+    {
+        expect(shell.env("FAILING", failing), code, commands);
     }
 }
 
