@@ -2,7 +2,7 @@
 
 use crate::input::origin::{Origin, scalar_text};
 use crate::inventory::Entry;
-use crate::repository::fields::nodes;
+use crate::repository::fields::{entries, nodes, text};
 use crate::secrets::{is_separator, may_be_random, secret_of};
 use object::Value;
 use std::collections::HashSet;
@@ -62,6 +62,22 @@ pub(crate) fn in_object(object: &Value) -> Vec<(String, String)> {
     let mut found = named_values(object, |key, _| key == "metadata");
     found.retain(|(name, _)| is_credential(name) && !is_reference(name));
     found
+}
+
+/// Returns the credentials that have become keys of a flow mapping, because a colon lacks its space or a value has a comma.
+pub(crate) fn in_keys(mapping: &Value) -> impl Iterator<Item = &str> {
+    let is_blank = |value: &Value| value.is_null() || value.as_str() == Some("");
+    // An environment variable has its name beside its value.
+    let denotes = |key: &str| is_field(if key == "value" { text(mapping, &["name"]) } else { key });
+    entries(mapping, &[]).filter(move |(_, value)| is_blank(value)).filter_map(move |(key, _)| {
+        match key.split_once(':') {
+            Some((name, value)) => denotes(name).then_some(value),
+            None => {
+                let is_rest = key.contains(|character: char| character.is_ascii_digit()) && !denotes(key);
+                (is_rest && entries(mapping, &[]).any(|(other, _)| denotes(other))).then_some(key)
+            }
+        }
+    })
 }
 
 /// Returns each scalar with its name, and the assignments within it.

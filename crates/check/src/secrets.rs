@@ -109,6 +109,7 @@ impl Secrets {
             }
             values.extend(own);
         }
+        values.extend(parts().flat_map(|(part, _)| crate::credentials::in_keys(part)).map(str::to_owned));
         keys.remove("");
         values.extend(keys.iter().cloned());
         values

@@ -385,3 +385,18 @@ fn the_rejected_credential_of_a_custom_resource_is_masked() {
         expect(&report, "barracuda", is_shown);
     }
 }
+
+#[test]
+fn a_credential_that_a_typo_turns_into_a_key_is_masked() {
+    let variable = DEPLOYMENT.replace("image: web", "image: web, env: [{name: DB_PASSWORD, value:Leak771x}]");
+    let release = |values: &str| format!("{RELEASE}  values: {values}");
+    for (old, new) in [
+        (DEPLOYMENT.to_owned(), variable),
+        (release("{a: b}"), release("{password:Leak771x}")),
+        (release("{a: b}"), release("{password: ab,Leak771x}")),
+    ] {
+        let report = review(&[("a.yaml", &old)], &[("a.yaml", &new)]);
+        expect(&report, r#""action":"change""#, true);
+        expect(&report, "Leak771x", false);
+    }
+}
