@@ -35,7 +35,7 @@ impl<'a> Reference<'a> {
 
     /// Returns whether it is a Helm value, which the chart may not use.
     pub fn is_in_values(&self) -> bool {
-        self.field.contains(".values.") || self.field.contains(".valuesObject.")
+        self.field.split('.').any(|key| ["values", "valuesObject"].contains(&key))
     }
 
     /// Returns whether another field names the object, and this one only a key of it.
@@ -118,6 +118,17 @@ fn existing<'a>(field: &str, values: &'a Value, namespace: &'a str) -> Vec<Input
         ("existingSecretName", "Secret"),
     ];
     let mut found = Vec::new();
+    // Argo CD also takes the values as text.
+    let lines = text(values, &[]).lines().filter_map(|line| line.split('#').next()).filter(|line| !line.contains("{{"));
+    for (key, value) in lines.flat_map(|line| line.split(['{', ',', '}'])).filter_map(|it| it.trim().split_once(": ")) {
+        let name = value.trim_matches([' ', '"', '\'']);
+        let kind = KEYS.into_iter().find(|(known, _)| *known == key).filter(|_| name != "null");
+        found.extend(kind.map(|(_, kind)| Input {
+            field: field.to_owned(),
+            target: [kind, namespace, name],
+            is_optional: false,
+        }));
+    }
     walk(field, "", values, &mut |field, _, section| {
         let is_enabled = section.get("enabled") != Some(&Value::Bool(false));
         for (key, kind) in KEYS.into_iter().filter(|_| is_enabled) {
@@ -154,9 +165,13 @@ fn settings(object: &Value) -> Vec<Reference<'_>> {
         && spec.get("destination").is_none_or(|it| {
             text(it, &["name"]) == "in-cluster" || text(it, &["server"]).contains("kubernetes.default.svc")
         });
-    for path in [&["values"][..], &["source", "helm", "valuesObject"]].into_iter().filter(|_| is_local) {
-        needed
-            .extend(spec.at(path).into_iter().flat_map(|it| existing(&format!("spec.{}", path.join(".")), it, target)));
+    let sources =
+        items("spec.", spec, "sources").into_iter().chain(spec.get("source").map(|it| ("spec.source".to_owned(), it)));
+    let of_argo = sources.filter_map(|(field, source)| Some((format!("{field}.helm"), source.get("helm")?)));
+    for (field, parent) in of_argo.chain([("spec".to_owned(), spec)]).filter(|_| is_local) {
+        for (key, values) in entries(parent, &[]).filter(|(key, _)| ["values", "valuesObject"].contains(key)) {
+            needed.extend(existing(&format!("{field}.{key}"), values, target));
+        }
     }
     for (field, check) in items("spec.", spec, "healthChecks") {
         let target =

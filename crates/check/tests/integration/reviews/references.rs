@@ -455,3 +455,21 @@ fn the_objects_of_an_application_are_users_and_targets() {
         expect_warning(&report, message);
     }
 }
+
+#[test]
+fn each_form_of_argo_cds_values_can_name_an_existing_secret() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: login}}";
+    let local = APPLICATION.replace("name: prod", "name: in-cluster");
+    for helm in [
+        "{valuesObject: {auth: {existingSecret: login}}}",
+        r#"{values: "auth: {existingSecret: login}"}"#,
+        r#"{values: "auth:\n  existingSecret: 'login' # a"}"#,
+    ] {
+        let source = format!("{{repoURL: 'https://charts.example', chart: db, targetRevision: 1.0.0, helm: {helm}}}");
+        for sources in [format!("source: {source}"), format!("sources: [{source}]")] {
+            let release = local.replace("shop", "db").replace("source: {repoURL: git, path: apps}", &sources);
+            let files = [("shop.yaml", &*local), ("db.yaml", &release), ("apps/a.yaml", secret)];
+            expect(&review(&files, &[("apps/a.yaml", ACCOUNT)]), "this change removes Secret login", true);
+        }
+    }
+}
