@@ -1,7 +1,7 @@
 //! Decides whether one container finds the data of another.
 
 use super::location::Location;
-use super::storage::{Storage, is_of_system};
+use super::storage::Storage;
 use crate::unknown::has_placeholder;
 use object::Value;
 use std::path::{Path, PathBuf};
@@ -101,7 +101,7 @@ impl Container {
         let [before, after] = [self, heir].map(|container| container.locations.iter().filter(is_relevant));
         // An added setting replaces a default, which may have been in the mount.
         let is_added = |new: &&Location| heir.count_like(new) > self.count_like(new);
-        let is_writable = |path: &Path| heir.mount_at(path).is_none_or(|it| it.is_writable) && !is_of_system(path);
+        let is_writable = |path: &Path| heir.mount_at(path).is_none_or(|it| it.is_writable);
         let mut directories = heir.locations.iter().filter(|new| new.may_be_written() && is_writable(&new.path));
         before.eq(after) && !directories.any(|new| is_added(&new))
     }

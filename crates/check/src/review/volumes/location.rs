@@ -1,7 +1,8 @@
 //! Finds the paths in the settings of a container.
 
 use super::settings::Settings;
-use crate::credentials::is_named_in;
+use super::storage::is_of_system;
+use crate::credentials;
 use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
 
@@ -116,16 +117,28 @@ impl Location {
         let name = self.setting.name();
         let has_extension = |extension: &&str| self.path.extension().is_some_and(|own| own == *extension);
         let is_configuration = self.setting.source.is_option() && CONFIGURATION_EXTENSIONS.iter().any(has_extension);
-        !self.is_followed && !is_named_in(&name) && (is_configuration || DATA_WORDS.iter().any(|it| name.contains(it)))
+        let is_named = is_configuration || DATA_WORDS.iter().any(|word| name.contains(word));
+        is_named && !self.is_followed && !self.has_other_purpose()
     }
 
     /// Returns whether it can be a directory in which the program writes, whatever its name is.
     pub fn may_be_written(&self) -> bool {
-        let name = self.setting.name();
         let is_of_option = self.setting.source.is_option() && self.path.is_absolute() && self.path.parent().is_some();
-        let is_in = |directories: &[&str]| directories.iter().any(|directory| self.path.starts_with(directory));
-        let is_excused = is_in(&INSTALLED_DIRECTORIES) || URL_WORDS.iter().any(|word| name.contains(word));
-        !is_named_in(&name) && (is_in(&WRITABLE_DIRECTORIES) || is_of_option && !is_excused)
+        let is_writable = self.is_in(&WRITABLE_DIRECTORIES) || is_of_option && !self.is_in(&INSTALLED_DIRECTORIES);
+        is_writable && !self.has_other_purpose()
+    }
+
+    /// Returns whether it is a credential, a file of the operating system, or the path of a URL.
+    fn has_other_purpose(&self) -> bool {
+        let name = self.setting.name();
+        let is_file = self.is_in(&WRITABLE_DIRECTORIES) || self.path.is_relative() || self.path.extension().is_some();
+        credentials::is_field(name.trim_end_matches("file"))
+            || is_of_system(&self.path)
+            || !is_file && URL_WORDS.iter().any(|word| name.contains(word))
+    }
+
+    fn is_in(&self, directories: &[&str]) -> bool {
+        directories.iter().any(|directory| self.path.starts_with(directory))
     }
 }
 

@@ -10,8 +10,8 @@ use std::path::Path;
 const DERIVED_TYPES: [&str; 6] = ["configMap", "downwardAPI", "gitRepo", "image", "projected", "secret"];
 
 /// The directories whose whole content belongs to a node's operating system.
-const SYSTEM_PATHS: [&str; 7] =
-    ["/dev", "/etc/localtime", "/lib/firmware", "/lib/modules", "/proc", "/sys", "/var/log"];
+const SYSTEM_PATHS: [&str; 9] =
+    ["/dev", "/etc/localtime", "/etc/pki", "/etc/ssl", "/lib/firmware", "/lib/modules", "/proc", "/sys", "/var/log"];
 /// The directories with the sockets of its services. Further down, disks can be mounted.
 const RUNTIME_PATHS: [&str; 2] = ["/run", "/var/run"];
 
