@@ -8,11 +8,13 @@ use crate::input::files;
 use crate::input::origin::Origin;
 use crate::inventory::pairing::{Revision, shared_suffix};
 use crate::inventory::{Deployer, Entry, Tool};
+use crate::repository::DEFAULT_RELEASE;
 use std::path::{Path, PathBuf};
 
 impl<'a> Review<'a> {
     /// Returns whether the object of a leftover is missing only because the change starts to use that leftover. Whatever may
-    /// have applied it from outside still finds it in its file. `added` has the new entries.
+    /// have applied it from outside still finds it in its file, or fails because its top-level directory is gone.
+    /// `added` has the new entries.
     pub(super) fn is_adopted(&self, leftover: &Entry<'a>, added: &[&Entry<'a>], edits: &Edits) -> bool {
         let Entry { manifest, deployer, .. } = *leftover;
         let root = deployer.top().root_file.as_deref();
@@ -21,20 +23,24 @@ impl<'a> Review<'a> {
         // The build of a chart that is also a dependency does not record its files.
         let is_in_chart = |file: &Path| root.and_then(Path::parent).is_some_and(|chart| file.starts_with(chart));
         let is_edited = || edits.files.iter().any(|(file, _)| is_in_chart(file) || deployer.has_read(file));
-        let is_successor = |new: &&Entry<'a>| {
-            let has_kind = new.manifest.kind() == manifest.kind();
-            let is_same = match deployer.tool {
-                // A release has other names and values than the defaults, so only the templates can be compared.
-                _ if is_chart && has_root(new) => {
-                    !is_edited() || has_kind && shared_suffix(new.manifest.file(), manifest.file()) > 1
+        let is_successor = |new: &Entry<'a>| {
+            let is_from_file =
+                new.manifest.kind() == manifest.kind() && shared_suffix(new.manifest.file(), manifest.file()) > 0;
+            match deployer.tool {
+                // A release has another name and other values than the defaults.
+                _ if is_chart => {
+                    !is_edited() || is_from_file && differs_by_release(manifest.name(), new.manifest.name())
                 }
                 // The kustomization that includes a file can set its namespace.
-                Tool::User => has_kind && new.manifest.name() == manifest.name(),
-                _ => self.identity(new) == self.identity(leftover) && has_root(new),
-            };
-            is_same && self.keeps_deployer(leftover, new.deployer)
+                Tool::User => is_from_file && new.manifest.name() == manifest.name(),
+                _ => self.identity(new) == self.identity(leftover) && self.keeps_deployer(leftover, new.deployer),
+            }
         };
-        added.iter().filter(|new| !new.deployer.is_unreached()).any(is_successor)
+        let top = root.and_then(Path::parent).and_then(|directory| directory.iter().next());
+        let is_gone = deployer.tool == Tool::User && top.is_some_and(|directory| !self.has_path(directory.as_ref()));
+        let has_moved = |new: &Entry<'a>| is_gone && self.identity(new) == self.identity(leftover);
+        let mut deployed = added.iter().filter(|new| !new.deployer.is_unreached());
+        deployed.any(|new| has_root(new) && is_successor(new) || has_moved(new))
     }
 
     /// Returns whether the previous deployer of an object has no reason to prune it, if `new` applies it after the change.
@@ -50,9 +56,7 @@ impl<'a> Review<'a> {
         let is_in_place = new.has_read(root)
             || new.root_file.as_ref().is_some_and(is_beside)
             || files::is_plain(root) && new.files.iter().any(is_beside);
-        if is_in_place && !self.bypasses_new_kustomization(root, new)
-            || old.is_unreached() && !self.is_near_cluster_root(root)
-        {
+        if is_in_place && !self.bypasses_new_kustomization(root, new) {
             return true;
         }
         // A deployer fails if its path no longer exists, and one of a higher directory still has the object.
@@ -86,15 +90,10 @@ impl<'a> Review<'a> {
         let mut beside = files::KUSTOMIZATIONS.iter().map(|name| root.with_file_name(name));
         new.tool != Tool::User && files::is_plain(root) && beside.any(is_bypassed)
     }
+}
 
-    /// Returns whether a previous file lies beside or below a plain one that starts a cluster, so that one deployer may
-    /// apply both. The top of the repository has everything below it, so that is no sign.
-    fn is_near_cluster_root(&self, file: &Path) -> bool {
-        let clusters = self.old.deployers.iter().filter(|deployer| deployer.site.is_cluster);
-        let roots = clusters.filter_map(|deployer| deployer.root_file.as_deref()).filter(|root| files::is_plain(root));
-        roots.filter_map(Path::parent).any(|directory| match directory.file_name() {
-            Some(_) => file.starts_with(directory),
-            None => file.parent() == Some(directory),
-        })
-    }
+/// Returns whether a name is one that a chart renders by default, with the name of another release in it.
+fn differs_by_release(default: &str, name: &str) -> bool {
+    let has_ends = |(start, end): (&str, &str)| name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end));
+    default == name || default.split_once(DEFAULT_RELEASE).is_some_and(has_ends)
 }

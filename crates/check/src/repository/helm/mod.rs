@@ -41,6 +41,9 @@ use crate::unknown::Unknowns;
 use object::{Value, json, yaml};
 use std::path::PathBuf;
 
+/// The name under which a chart is rendered if nothing gives it one.
+pub(crate) const DEFAULT_RELEASE: &str = "release";
+
 /// Where a chart is.
 pub(super) enum Location {
     /// A canonical directory.
@@ -208,7 +211,8 @@ impl Release {
 
     /// Returns the release of a chart that no object deploys.
     pub fn standalone(Chart { path, values, release, namespace }: &Chart) -> Self {
-        let (name, namespace) = (release.as_deref().unwrap_or("release"), namespace.as_deref().unwrap_or_default());
+        let (name, namespace) =
+            (release.as_deref().unwrap_or(DEFAULT_RELEASE), namespace.as_deref().unwrap_or_default());
         let values = values.iter().cloned().map(Values::File).collect();
         Release { values, ..Release::new(Location::Local(super::paths::canonical(path)), name, namespace) }
     }
@@ -281,7 +285,7 @@ impl Release {
 
     /// Names a release that no object declares.
     pub fn title(&self, context: &Context<'_>) -> String {
-        let name = (self.name != "release" || !self.namespace.is_empty())
+        let name = (self.name != DEFAULT_RELEASE || !self.namespace.is_empty())
             .then(|| format!("as {} {}", self.name, self.namespace));
         let parts = [Some(self.chart_name(context)), name, self.label()];
         parts.iter().flatten().map(|part| part.trim_end()).collect::<Vec<_>>().join(" ")

@@ -225,7 +225,7 @@ fn a_new_directory_that_no_kustomization_lists_is_named() {
 #[test]
 #[ignore = "needs helm"]
 fn the_first_release_of_a_chart_deletes_nothing() {
-    let claim = CLAIM.replace("name: data", "name: '{{ .Release.Name }}'");
+    let claim = CLAIM.replace("name: data", "name: '{{ .Release.Name }}-data'");
     let template = format!("{{{{ if not .Values.off }}}}\n{claim}{{{{ end }}}}");
     let files = [
         ("flux.yaml", FLUX),
@@ -239,8 +239,19 @@ fn the_first_release_of_a_chart_deletes_nothing() {
         ("{'off': true}", template.clone(), false),
         ("{}", template.replace("1Gi", "2Gi"), false),
         ("{}", String::new(), true),
+        ("{}", template.replace("-data", "-other"), true),
     ] {
         let report = review(&files, &[("apps/b.yaml", &format!("{RELEASE}  values: {values}")), (TEMPLATE, &edited)]);
         expect(&report, "data loss", is_lost);
+    }
+}
+
+#[test]
+fn a_leftover_loses_the_data_that_leaves_its_directory() {
+    let deployed = [("argo/shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP), ("own/b.yaml", DEPLOYMENT)];
+    let old = repository(&[&deployed[..], &[("own/data.yaml", CLAIM)]].concat());
+    for file in ["apps/data.yaml", "archive/data.yaml"] {
+        let new = repository(&[&deployed[..], &[(file, CLAIM)]].concat());
+        expect(&compare(old.path(), new.path()), "data loss", true);
     }
 }
