@@ -193,7 +193,7 @@ pub(crate) fn is_left_to_others((missing, key): &Need, states: &[Checkpoint]) ->
 /// Returns the workloads whose Pod template has a part of an edit's `value` in a `fresh` cluster, and is the same before
 /// and after that edit in an existing one.
 pub(crate) fn without_value<'a>(value: &Value, edited: [&Checkpoint; 2], fresh: &'a Checkpoint) -> Vec<&'a Id> {
-    let parts = Vec::from_iter(flatten(value, |_| false).into_iter().map(|(_, part)| part));
+    let parts = Vec::from_iter(flatten(value, |_| false).into_values());
     let is_ignored = |workload: &&Arc<Object>| {
         let [Some(before), Some(after)] = edited.map(|state| state.objects.iter().find(|it| it.id == workload.id))
         else {
