@@ -64,13 +64,13 @@ pub(crate) fn in_object(object: &Value) -> Vec<(String, String)> {
     found
 }
 
-/// Returns the credentials that have become keys of a flow mapping, because a colon lacks its space or a value has a comma.
+/// Returns the credentials that have become keys of a flow mapping, because their separator is wrong or they have a comma.
 pub(crate) fn in_keys(mapping: &Value) -> impl Iterator<Item = &str> {
     let is_blank = |value: &Value| value.is_null() || value.as_str() == Some("");
     // An environment variable has its name beside its value.
     let denotes = |key: &str| is_field(if key == "value" { text(mapping, &["name"]) } else { key });
     entries(mapping, &[]).filter(move |(_, value)| is_blank(value)).filter_map(move |(key, _)| {
-        match key.split_once(':') {
+        match key.split_once([':', '=', ' ']) {
             Some((name, value)) => denotes(name).then_some(value),
             None => {
                 let is_rest = key.contains(|character: char| character.is_ascii_digit()) && !denotes(key);

@@ -47,7 +47,7 @@ mod work_tree;
 pub use definitions::SAVED_HEADER;
 pub use focus::read_revisions;
 pub use helm::RemoteChart;
-pub(crate) use helm::{DEFAULT_RELEASE, calls};
+pub(crate) use helm::calls;
 pub(crate) use other_tools::is_generator;
 pub(crate) use paths::{Names, clean as clean_path};
 pub use pull::{PullError, PullOptions, Pulled, pull};

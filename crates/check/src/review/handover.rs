@@ -5,10 +5,8 @@
 
 use super::{Edits, Review};
 use crate::input::files;
-use crate::input::origin::Origin;
-use crate::inventory::pairing::{Revision, shared_suffix};
+use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Tool};
-use crate::repository::DEFAULT_RELEASE;
 use std::path::{Path, PathBuf};
 
 impl<'a> Review<'a> {
@@ -16,31 +14,23 @@ impl<'a> Review<'a> {
     /// have applied it from outside still finds it in its file, or fails because its top-level directory is gone.
     /// `added` has the new entries.
     pub(super) fn is_adopted(&self, leftover: &Entry<'a>, added: &[&Entry<'a>], edits: &Edits) -> bool {
-        let Entry { manifest, deployer, .. } = *leftover;
+        let deployer = leftover.deployer;
         let root = deployer.top().root_file.as_deref();
         let has_root = |new: &Entry| root.is_some_and(|file| new.deployer.lineage().any(|it| it.has_read(file)));
-        let is_chart = deployer.tool == Tool::User && matches!(manifest.origin, Origin::Helm { .. });
-        // The build of a chart that is also a dependency does not record its files.
-        let is_in_chart = |file: &Path| root.and_then(Path::parent).is_some_and(|chart| file.starts_with(chart));
-        let is_edited = || edits.files.iter().any(|(file, _)| is_in_chart(file) || deployer.has_read(file));
-        let is_successor = |new: &Entry<'a>| {
-            let is_from_file =
-                new.manifest.kind() == manifest.kind() && shared_suffix(new.manifest.file(), manifest.file()) > 0;
-            match deployer.tool {
-                // A release has another name and other values than the defaults.
-                _ if is_chart => {
-                    !is_edited() || is_from_file && differs_by_release(manifest.name(), new.manifest.name())
-                }
-                // The kustomization that includes a file can set its namespace.
-                Tool::User => is_from_file && new.manifest.name() == manifest.name(),
-                _ => self.identity(new) == self.identity(leftover) && self.keeps_deployer(leftover, new.deployer),
-            }
+        // A file that is added beside it, such as a kustomization, can change its build. So can any file of a chart.
+        let is_input = |(file, states): &(&Path, Vec<_>)| {
+            let is_beside = root.and_then(Path::parent).is_some_and(|directory| file.starts_with(directory));
+            deployer.has_read(file) || is_beside && (leftover.is_of_root_chart() || states.len() == 1)
         };
+        // Its new deployer can give it another name or namespace, which does not affect the one outside.
+        let is_unchanged = deployer.tool == Tool::User && !edits.files.iter().any(is_input);
+        let is_same = |new: &Entry<'a>| self.identity(new) == self.identity(leftover);
+        let is_successor =
+            |new: &Entry<'a>| is_unchanged || is_same(new) && self.keeps_deployer(leftover, new.deployer);
         let top = root.and_then(Path::parent).and_then(|directory| directory.iter().next());
         let is_gone = deployer.tool == Tool::User && top.is_some_and(|directory| !self.has_path(directory.as_ref()));
-        let has_moved = |new: &Entry<'a>| is_gone && self.identity(new) == self.identity(leftover);
         let mut deployed = added.iter().filter(|new| !new.deployer.is_unreached());
-        deployed.any(|new| has_root(new) && is_successor(new) || has_moved(new))
+        deployed.any(|new| has_root(new) && is_successor(new) || is_gone && is_same(new))
     }
 
     /// Returns whether the previous deployer of an object has no reason to prune it, if `new` applies it after the change.
@@ -90,10 +80,4 @@ impl<'a> Review<'a> {
         let mut beside = files::KUSTOMIZATIONS.iter().map(|name| root.with_file_name(name));
         new.tool != Tool::User && files::is_plain(root) && beside.any(is_bypassed)
     }
-}
-
-/// Returns whether a name is one that a chart renders by default, with the name of another release in it.
-fn differs_by_release(default: &str, name: &str) -> bool {
-    let has_ends = |(start, end): (&str, &str)| name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end));
-    default == name || default.split_once(DEFAULT_RELEASE).is_some_and(has_ends)
 }

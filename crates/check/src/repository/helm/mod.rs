@@ -42,7 +42,7 @@ use object::{Value, json, yaml};
 use std::path::PathBuf;
 
 /// The name under which a chart is rendered if nothing gives it one.
-pub(crate) const DEFAULT_RELEASE: &str = "release";
+const DEFAULT_RELEASE: &str = "release";
 
 /// Where a chart is.
 pub(super) enum Location {

@@ -128,12 +128,13 @@ impl Location {
         is_writable && !self.has_other_purpose()
     }
 
-    /// Returns whether it is a credential, a file of the operating system, or the path of a URL.
+    /// Returns whether it is a credential, a certificate, a file of the operating system, or the path of a URL.
     fn has_other_purpose(&self) -> bool {
         let name = self.setting.name();
         let is_file = self.is_in(&WRITABLE_DIRECTORIES) || self.path.is_relative() || self.path.extension().is_some();
         credentials::is_field(name.trim_end_matches("file"))
-            || is_of_system(&self.path)
+            || self.path.extension().is_some_and(|extension| extension == "crt" || extension == "pem")
+            || is_of_system(&self.path) && !self.path.starts_with("/dev/shm")
             || !is_file && URL_WORDS.iter().any(|word| name.contains(word))
     }
 

@@ -80,7 +80,10 @@ pub(super) fn abandoned(review: &Review, changes: &[Change]) -> Vec<Finding> {
 
     let mut findings = Vec::new();
     let paired = review.pairing.previous.iter().enumerate().filter_map(|(position, old)| Some((position, (*old)?)));
-    for (position, old) in paired.chain(review.pairing.adopted.iter().copied()) {
+    // The default rendering of a chart has other names than its release.
+    let adopted =
+        review.pairing.adopted.iter().copied().filter(|(_, old)| !review.old.entries[*old].is_of_root_chart());
+    for (position, old) in paired.chain(adopted) {
         let (new, after) = (&review.new.entries[position], &current[position]);
         if review.renderings.is_unknown(new) {
             continue;

@@ -237,9 +237,8 @@ fn the_first_release_of_a_chart_deletes_nothing() {
     for (values, edited, is_lost) in [
         ("{}", template.clone(), false),
         ("{'off': true}", template.clone(), false),
-        ("{}", template.replace("1Gi", "2Gi"), false),
+        ("{}", template.replace("-data", "-postgres-data"), true),
         ("{}", String::new(), true),
-        ("{}", template.replace("-data", "-other"), true),
     ] {
         let report = review(&files, &[("apps/b.yaml", &format!("{RELEASE}  values: {values}")), (TEMPLATE, &edited)]);
         expect(&report, "data loss", is_lost);
@@ -253,5 +252,16 @@ fn a_leftover_loses_the_data_that_leaves_its_directory() {
     for file in ["apps/data.yaml", "archive/data.yaml"] {
         let new = repository(&[&deployed[..], &[(file, CLAIM)]].concat());
         expect(&compare(old.path(), new.path()), "data loss", true);
+    }
+}
+
+#[test]
+fn a_leftover_that_is_edited_and_adopted_has_to_keep_its_namespace() {
+    let claim = CLAIM.replace("name: data", "name: data, namespace: shop");
+    let files = [("argo/shop.yaml", APPLICATION), ("apps/a.yaml", CONFIG_MAP), ("db/a.yaml", &claim)];
+    let adopter = application("db", "db");
+    for (from, to, is_lost) in [("shop", "shop", false), ("1Gi", "2Gi", false), ("shop", "db", true)] {
+        let report = review(&files, &[("argo/db.yaml", &adopter), ("db/a.yaml", &claim.replace(from, to))]);
+        expect(&report, "data loss", is_lost);
     }
 }

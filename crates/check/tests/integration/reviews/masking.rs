@@ -391,6 +391,7 @@ fn a_credential_that_a_typo_turns_into_a_key_is_masked() {
     let variable = DEPLOYMENT.replace("image: web", "image: web, env: [{name: DB_PASSWORD, value:Leak771x}]");
     let release = |values: &str| format!("{RELEASE}  values: {values}");
     for (old, new) in [
+        (DEPLOYMENT.to_owned(), variable.replace("value:", "value ")),
         (DEPLOYMENT.to_owned(), variable),
         (release("{a: b}"), release("{password:Leak771x}")),
         (release("{a: b}"), release("{password: ab,Leak771x}")),

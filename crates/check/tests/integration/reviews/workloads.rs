@@ -406,6 +406,8 @@ fn the_settings_of_a_container_select_its_data() {
         ("", "env: [{name: BASE_URL, value: /shop}, {name: DB_URL, value: 'pg://a:b@db/shop'}]", false),
         ("", "env: [{name: UPLOAD_LOCATION, value: /library}]", true),
         ("", "args: [--wal, /wal]", true),
+        ("", "env: [{name: PGDATA, value: /dev/shm/pg}]", true),
+        ("", "env: [{name: SSL_CERT_FILE, value: /certs/ca.crt}]", false),
         ("", "env: [{name: VALKEY_DATA_DIR, value: /valkey}]", true),
         ("", "env: [{name: SSL_CERT_DIR, value: /etc/ssl/certs}, {name: ROOT_URL, value: /vault}]", false),
         ("", "args: [--metrics-path=/metrics], env: [{name: SSL_CERT_FILE, value: /etc/ssl/ca.pem}]", false),
