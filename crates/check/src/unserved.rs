@@ -1,11 +1,10 @@
 //! Explains why no resource serves an object.
 
-use crate::field;
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
 use crate::pipeline::Target;
+use crate::repository::fields::{Expected, mistyped_metadata};
 use crate::repository::{deploying_tool, understood};
-use crate::unknown::has_placeholder;
 use apiserver::catalogue::{Catalogue, Resource};
 use kinds::internal::other_versions;
 use object::field::Path;
@@ -121,22 +120,12 @@ fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
 
 /// Returns a message and a field for each label or annotation that the server cannot decode.
 fn mistyped_entries(object: &Value) -> Vec<(String, String)> {
-    let mut found = Vec::new();
-    for key in ["labels", "annotations"] {
-        let section = format!("metadata.{key}");
-        match object.at(&["metadata", key]) {
-            None | Some(Value::Null) => {}
-            // A variable can stand for the whole mapping.
-            Some(Value::String(text)) if has_placeholder(text) => {}
-            Some(Value::Object(entries)) => {
-                let mistyped = entries.iter().filter(|(_, value)| value.as_str().is_none() && !value.is_null());
-                let fields = mistyped.map(|(name, _)| field::child(&section, name));
-                found.extend(fields.map(|field| (format!("{field}: the value is not a string; quote it"), field)));
-            }
-            Some(_) => found.push((format!("{section}: the value is not a mapping"), section)),
-        }
-    }
-    found
+    let mistyped = ["labels", "annotations"].into_iter().flat_map(|key| mistyped_metadata(object, key));
+    let describe = |(field, expected): (String, Expected)| match expected {
+        Expected::Mapping => (format!("{field}: the value is not a mapping"), field),
+        Expected::String => (format!("{field}: the value is not a string; quote it"), field),
+    };
+    mistyped.map(describe).collect()
 }
 
 /// Returns whether an object is a custom resource whose kind no CRD defines, in any version.

@@ -1,5 +1,7 @@
 //! Reads optional fields of objects whose schemas are validated elsewhere.
 
+use crate::field;
+use crate::unknown::has_placeholder;
 use object::{Map, Value};
 
 pub(crate) fn text<'v>(value: &'v Value, path: &[&str]) -> &'v str {
@@ -41,6 +43,28 @@ pub(crate) fn nodes(root: &Value, skips: fn(&str, &Value) -> bool) -> impl Itera
         pending.extend(entries(value, &[]).chain(list(value, &[]).iter().map(|item| (key, item))));
         Some((key, value))
     })
+}
+
+/// The type that a part of the labels or the annotations needs.
+#[derive(Clone, Copy)]
+pub(crate) enum Expected {
+    Mapping,
+    String,
+}
+
+/// Returns the fields in an object's `labels` or `annotations` that have another type than the server decodes.
+pub(crate) fn mistyped_metadata(object: &Value, key: &str) -> Vec<(String, Expected)> {
+    let section = format!("metadata.{key}");
+    match object.at(&["metadata", key]) {
+        None | Some(Value::Null) => Vec::new(),
+        // A variable can stand for the whole mapping.
+        Some(Value::String(text)) if has_placeholder(text) => Vec::new(),
+        Some(Value::Object(entries)) => {
+            let mistyped = entries.iter().filter(|(_, value)| value.as_str().is_none() && !value.is_null());
+            mistyped.map(|(name, _)| (field::child(&section, name), Expected::String)).collect()
+        }
+        Some(_) => vec![(section, Expected::Mapping)],
+    }
 }
 
 /// Merges maps recursively. Any other value of `overlay` replaces that of `base`.

@@ -6,13 +6,11 @@ use crate::field;
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::Manifest;
 use crate::inventory::has_flux_option;
-use crate::repository::fields::{add_metadata, is_true, list};
+use crate::repository::fields::{Expected, add_metadata, is_true, list, mistyped_metadata};
 use crate::repository::helm::Owner;
 use crate::repository::references::{References, reference};
 use crate::repository::variables::{self, is_variable_name};
 use crate::repository::{Build, Context};
-use crate::unknown::has_placeholder;
-use object::Value;
 use std::collections::HashSet;
 
 /// A variable that no source had set when an object was built.
@@ -86,20 +84,14 @@ pub(in crate::repository) fn finish(
 /// Removes all labels unless they are a mapping of strings. Flux then reads none, and writes back only its own (`SetOwnerLabels` in
 /// fluxcd/pkg).
 fn drop_malformed_labels(manifest: &mut Manifest, severity: Severity) -> Option<Finding> {
-    let path = ["metadata", "labels"];
-    let (field, expected) = match manifest.value.at(&path)? {
-        Value::Null => return None,
-        Value::Object(labels) => {
-            let (name, _) = labels.iter().find(|(_, value)| value.as_str().is_none() && !value.is_null())?;
-            (field::child("metadata.labels", name), "a string")
-        }
-        // A variable can stand for the whole mapping.
-        Value::String(text) if has_placeholder(text) => return None,
-        _ => ("metadata.labels".to_owned(), "a mapping"),
+    let (field, expected) = mistyped_metadata(&manifest.value, "labels").into_iter().next()?;
+    let expected = match expected {
+        Expected::Mapping => "a mapping",
+        Expected::String => "a string",
     };
     let message = format!("{field}: the value is not {expected}, so Flux drops all labels of the object");
     let finding = manifest.finding(Diagnostic::new(severity, &field, message));
-    manifest.value.remove_at(&path);
+    manifest.value.remove_at(&["metadata", "labels"]);
     Some(finding)
 }
 
