@@ -4,9 +4,7 @@
 It is correct unless its arguments name some of the planted bugs.
 """
 
-import json
-import time
-
+from credentials import poll  # type: ignore[import-not-found]
 from databases import BUGS, DATABASES, Json, send  # type: ignore[import-not-found]
 from settings import DEPLOYMENTS, find  # type: ignore[import-not-found]
 
@@ -52,15 +50,5 @@ def reconcile(database: Json) -> None:
     send("PUT", f"{DATABASES}/{name}/status", database | {"status": status}, tolerated=409)
 
 
-def main() -> None:
-    while True:
-        try:
-            for database in json.load(send("GET", DATABASES))["items"]:
-                reconcile(database)
-        except OSError as error:
-            print(error)
-        time.sleep(0.3)
-
-
 if __name__ == "__main__":
-    main()
+    poll(reconcile)
