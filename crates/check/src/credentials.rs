@@ -1,9 +1,11 @@
 //! Recognizes credentials by their names.
 
+use crate::field;
 use crate::input::origin::{Origin, scalar_text};
 use crate::inventory::Entry;
-use crate::repository::fields::{entries, nodes, text};
+use crate::repository::fields::{entries, list, nodes, text};
 use crate::repository::is_variable_name;
+use crate::review::is_public;
 use crate::secrets::{is_separator, may_be_random, secret_of};
 use object::Value;
 use std::collections::HashSet;
@@ -22,6 +24,25 @@ pub(crate) fn is_field(field: &str) -> bool {
     let mut keys = field.rsplit(['.', '[']).map(letters);
     let key = keys.find(|key| key != "value" && key.parse::<usize>().is_err()).unwrap_or_default();
     (has_ending(&key) || key.strip_suffix('s').is_some_and(has_ending)) && !is_reference(&key)
+}
+
+/// Returns the fields of an object that have credentials, with their values. The name that denotes one is the field's own key,
+/// the name of its item, or the key of its parent, unless the field is known to have another purpose.
+pub(crate) fn in_fields(object: &Value) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    let mut pending = vec![(String::new(), object, false, false)];
+    while let Some((path, value, is_named, has_named_parent)) = pending.pop() {
+        for (key, part) in entries(value, &[]) {
+            let name = if key == "value" { text(value, &["name"]) } else { key };
+            pending.push((field::child(&path, key), part, is_field(name), is_named));
+        }
+        let items = list(value, &[]).iter().zip(0..);
+        pending.extend(items.map(|(item, index)| (format!("{path}[{index}]"), item, is_named, has_named_parent)));
+        if is_named || has_named_parent && !is_public(&path, value) {
+            found.extend(scalar_text(value).map(|text| (field::dotted(&path), text)));
+        }
+    }
+    found
 }
 
 /// Returns whether any word of a name denotes a credential. `key` alone does not, because selectors use it.

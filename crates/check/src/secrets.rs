@@ -13,7 +13,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use confidential::Redactor;
 use object::{Value, map, yaml};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 use std::sync::{LazyLock, OnceLock};
 
@@ -44,6 +44,8 @@ pub(crate) struct Secrets {
     keys: HashSet<String>,
     /// The names of the variables within values. Such a name can be a part of a password.
     variables: HashSet<String>,
+    /// The credentials in other objects than Secrets, by their fields. They are masked in the findings about those fields.
+    fields: BTreeSet<(String, String)>,
     /// The keys of the objects. A report has them in the paths of fields.
     path_steps: HashSet<String>,
     /// The runs in the types of the objects and in the paths of their files, in lower case.
@@ -134,8 +136,10 @@ impl Secrets {
             steps.extend(fields.map(|(key, _)| key));
         }
         let path_steps = steps.into_iter().map(str::to_owned).collect();
+        let objects = manifests.iter().map(|it| &it.value).filter(|object| !is_crd(object));
+        let fields = objects.flat_map(crate::credentials::in_fields).collect();
         let (runs, redactor) = Default::default();
-        Secrets { values, words, keys, variables, path_steps, vocabulary, runs, redactor }
+        Secrets { values, words, keys, variables, fields, path_steps, vocabulary, runs, redactor }
     }
 
     /// Masks the values in a report, as the last step before it is written.
@@ -149,9 +153,7 @@ impl Secrets {
                 finding.field = self.mask_keys(&finding.field);
                 finding.message = self.mask_keys(&finding.message);
             }
-            if crate::credentials::is_field(&finding.field) {
-                finding.message = mask_rejected_value(&finding.message);
-            }
+            finding.message = self.mask_credentials(&finding.field, &finding.message);
             let excerpt = &finding.excerpt;
             if !self.variables.is_empty() {
                 let is_revealed = self.are_revealed_by(excerpt);
@@ -175,6 +177,28 @@ impl Secrets {
             finding.message = self.mask(&finding.message, &is_quoted, &steps);
             finding.excerpt = self.mask(&finding.excerpt, &vec![true; finding.excerpt.len()], &[]);
         }
+    }
+
+    /// Masks the credentials that a message quotes from its field, or from the fields below it.
+    fn mask_credentials(&self, field: &str, message: &str) -> String {
+        let path = field::dotted(field.trim_start_matches("<nil>"));
+        let below = self.fields.range((path.clone(), String::new())..).take_while(|(it, _)| it.starts_with(&path));
+        let mut message = message.to_owned();
+        if crate::credentials::is_field(field) || below.clone().any(|(it, _)| *it == path) {
+            message = mask_rejected_value(&message);
+        }
+        let Some((lead, mut rest)) = message.split_once(" value: ").map(|(lead, rest)| (lead, rest.to_owned())) else {
+            return message;
+        };
+        for (_, value) in below.filter(|(_, value)| value.len() >= MIN_WORD_LENGTH) {
+            // A key in a rejected object is followed by a colon.
+            for end in [',', '}', ']'] {
+                let quoted = object::json::to_string(&value.as_str().into());
+                rest = rest.replace(&format!("{quoted}{end}"), &format!("\"{MASK}\"{end}"));
+                rest = rest.replace(&format!(":{value}{end}"), &format!(":{MASK}{end}"));
+            }
+        }
+        format!("{lead} value: {rest}")
     }
 
     /// Masks the whole values in a text that is no part of a report.
@@ -458,10 +482,14 @@ fn runs(text: &str) -> impl Iterator<Item = &[u8]> {
     text.lines().flat_map(|line| line.trim().as_bytes().windows(MIN_VALUE_LENGTH))
 }
 
-/// Masks the quoted value in an error of the server, unless that is empty or the name of a type.
+/// Masks the number or the quoted value in an error of the server, unless that is empty or the name of a type.
 fn mask_rejected_value(message: &str) -> String {
     const TYPES: [&str; 7] = ["array", "boolean", "integer", "null", "number", "object", "string"];
-    let Some((_, rest)) = message.split_once(" value: \"") else { return message.to_owned() };
+    let Some((lead, rest)) = message.split_once(" value: ") else { return message.to_owned() };
+    if let Some((_, detail)) = rest.split_once(':').filter(|(value, _)| value.parse::<f64>().is_ok()) {
+        return format!("{lead} value: {MASK}:{detail}");
+    }
+    let Some(rest) = rest.strip_prefix('"') else { return message.to_owned() };
     let length = quoted_bytes(&format!("\"{rest}"), b'"')[1..].iter().take_while(|is_quoted| **is_quoted).count();
     match rest.get(..length).filter(|value| !value.is_empty() && !TYPES.contains(value)) {
         Some(value) => message.replace(&format!("\"{value}\""), &format!("\"{MASK}\"")),

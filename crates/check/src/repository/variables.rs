@@ -1,6 +1,7 @@
 //! Variables of the form `${NAME}`, as Flux substitutes them after a build.
 
 use super::envsubst::{self, Variables};
+use super::fields::text;
 use super::references;
 use crate::credentials::is_named_in;
 use crate::field;
@@ -40,8 +41,8 @@ impl Scope {
         (!values.is_empty()).then(|| secret_of(values.into()))
     }
 
-    /// Masks the secret parts of an object's name and namespace in reports. `written` has both before the substitution.
-    fn mask_names(&self, manifest: &mut Manifest, written: [String; 2]) {
+    /// Masks the secret parts of an object's [`names`] in reports. `written` has them before the substitution.
+    fn mask_names(&self, manifest: &mut Manifest, written: [String; 3]) {
         for (written, name) in written.iter().zip(names(manifest)) {
             let is_used = |secret: &String| written.contains(&format!("${{{secret}"));
             // An unknown value is shown as its expression.
@@ -61,8 +62,9 @@ impl Scope {
     }
 }
 
-fn names(manifest: &Manifest) -> [String; 2] {
-    [manifest.value.name(), manifest.value.namespace()].map(str::to_owned)
+/// Returns the names by which a report identifies an object and the cluster to which it deploys.
+fn names(Manifest { value: object, .. }: &Manifest) -> [String; 3] {
+    [object.name(), object.namespace(), text(object, &["spec", "kubeConfig", "secretRef", "name"])].map(str::to_owned)
 }
 
 /// The variables of a Flux Kustomization.

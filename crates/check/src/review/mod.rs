@@ -33,6 +33,7 @@ pub(crate) use adoption::Adoptions;
 pub use base::may_interfere;
 pub use diff::FieldChange;
 pub(crate) use edits::Edits;
+pub(crate) use public::is_public;
 pub(crate) use rendered::placement;
 pub(crate) use renderings::Renderings;
 pub(crate) use unrelated::Unrelated;

@@ -20,7 +20,7 @@ const LAST_WORDS: &str = "available branch chart class completions count cpu eff
 const KEYS: &str = "repoURL runAsUser topologyKey whenDeleted whenScaled";
 
 /// Returns whether a scalar or an empty collection is known not to be a credential.
-pub(super) fn is_public(field: &str, value: &Value) -> bool {
+pub(crate) fn is_public(field: &str, value: &Value) -> bool {
     if !matches!(value, Value::String(_) | Value::Int(_) | Value::Float(_)) {
         return true;
     }

@@ -388,6 +388,45 @@ fn the_rejected_credential_of_a_custom_resource_is_masked() {
 }
 
 #[test]
+fn a_rejected_credential_is_masked_whatever_names_it() {
+    const TEXT: &str = "{type: string, pattern: '^a'}";
+    let map = format!("{{type: object, additionalProperties: {TEXT}}}");
+    let login = "{type: object, additionalProperties: true, x-kubernetes-preserve-unknown-fields: true, enum: [{}]}";
+    let items = format!("{{type: array, items: {map}}}");
+    for (key, schema, value, is_shown) in [
+        ("credentials", &*map, "{admin: x9081726}", false),
+        ("credentials", &map, "{name: x9081726}", true),
+        ("token", "{type: integer, maximum: 5}", "9081726", false),
+        ("replicas", "{type: integer, maximum: 5}", "9081726", true),
+        ("login", login, "{password: x9081726, user: b}", false),
+        ("login", login, "{user: b, token: 9081726}", false),
+        ("login", login, "{password: b, user: x9081726}", true),
+        ("env", &items, "[{name: a_password, value: x9081726}]", false),
+        ("env", &items, "[{name: a_region, value: x9081726}]", true),
+    ] {
+        let properties = format!("properties: {{spec: {{type: object, properties: {{{key}: {schema}}}}}}}");
+        let crd = WIDGETS.replace("type: object", &format!("type: object, {properties}"));
+        let widget =
+            format!("{{apiVersion: example.com/v1, kind: Widget, metadata: {{name: a}}, spec: {{{key}: {value}}}}}");
+        let report = review(&[("crd.yaml", &crd)], &[("a.yaml", &widget)]);
+        assert_eq!(severities(&report, &format!("spec.{key}")), ["error"], "{report}");
+        expect(&report, "9081726", is_shown);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_name_of_a_kubeconfig_is_masked_in_that_of_its_cluster() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: vars, namespace: shop}, stringData: {V: barracuda}}";
+    let child = FLUX.replace("name: apps", "name: remote").replace("./apps", "./remote")
+        + "  kubeConfig: {secretRef: {name: 'to-${V}'}}";
+    let files = [("flux.yaml", FLUX), ("apps/s.yaml", secret), ("apps/a.yaml", &child), ("remote/a.yaml", CLAIM)];
+    let report = review(&files, &[("remote/b.yaml", CONFIG_MAP)]);
+    expect(&report, "shop/to-(masked)", true);
+    expect(&report, "barracuda", false);
+}
+
+#[test]
 fn a_credential_that_a_typo_turns_into_a_key_is_masked() {
     let variable = DEPLOYMENT.replace("image: web", "image: web, env: [{name: DB_PASSWORD, value:Leak771x}]");
     let release = |values: &str| format!("{RELEASE}  values: {values}");
