@@ -83,12 +83,14 @@ fn content(path: &Path) -> Option<Vec<u8>> {
     }
 }
 
-/// Returns the text of a file that a build has read, or of one that may have the values of a chart.
+/// Returns the text of a file that a build has read, or of one that may have or pass the values of a chart.
 fn text(path: &Path, content: Vec<u8>, is_read: bool) -> Option<String> {
     let text = if path.is_symlink() {
         std::fs::read_to_string(path.is_file().then_some(path)?).ok()
     } else {
         String::from_utf8(content).ok()
     };
-    text.filter(|text| is_read || files::may_be_values(path) || text.contains("--set"))
+    text.filter(|text| {
+        is_read || files::may_be_values(path) || ["--set", "helm", "HELM"].iter().any(|word| text.contains(word))
+    })
 }

@@ -466,7 +466,12 @@ pub(super) fn is_documentation(file: &Path) -> bool {
     // Helm renders every file among a chart's templates.
     let is_template = file.iter().any(|step| step == "templates") && !file.starts_with(".github");
     let is_metadata = |path: &Path| METADATA.iter().any(|start| files::name(path).starts_with(start));
-    !is_template && (files::has_extension(file, &DOCUMENTS) || file.ancestors().any(is_metadata))
+    !is_template && (is_prose(file) || file.ancestors().any(is_metadata))
+}
+
+/// Returns whether a file is only for people, so that no command in it runs. That does not hold for a pipeline.
+pub(super) fn is_prose(file: &Path) -> bool {
+    files::has_extension(file, &DOCUMENTS) || files::name(file).starts_with("README")
 }
 
 /// Returns the reason for a change to an input. It is a warning if that can delete objects.

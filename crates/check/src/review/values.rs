@@ -3,14 +3,14 @@
 //! A script or another tool can install any chart with a file that no build reads, so only the edit itself can tell.
 
 use super::Review;
-use super::uncompared::is_documentation;
+use super::uncompared::is_prose;
 use crate::field;
 use crate::input::files;
 use crate::inventory::{FileState, Snapshot};
 use crate::repository::{kind_of, kinds_in};
 use object::{json, yaml};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The keys with which the values of most charts configure a volume. A mere `storage` is a setting of many programs too.
 const VOLUME_KEYS: [&str; 6] =
@@ -29,7 +29,7 @@ pub(super) fn may_lose_data([before, after]: [&Snapshot; 2], path: &Path) -> boo
         None if is_moved() => return false,
         None => "",
     };
-    !is_documentation(path) && are_risky([old, new].map(flags), true)
+    !is_prose(path) && are_risky([flags(old, before), flags(new, after)], true)
         || files::may_be_values(path) && edits_values(path, [old, new].map(settings))
 }
 
@@ -47,17 +47,36 @@ pub(super) fn has_unrendered_data(review: &Review, before: &Snapshot, path: &Pat
 /// The values of some fields, as text.
 type Settings = BTreeMap<String, String>;
 
-/// Returns the settings that commands pass with `--set`. Those of several commands for one field are joined.
-fn flags(text: &str) -> Settings {
+/// Returns the settings that commands pass with `--set`, or in the files of a revision. Several of one field are joined.
+fn flags(text: &str, revision: &Snapshot) -> Settings {
     let arguments = text.lines().filter(|line| line.contains("--set")).flat_map(|line| line.split([' ', ',']));
-    let mut settings = Settings::new();
-    for argument in arguments.map(|argument| argument.replace(['"', '\''], "")) {
+    let assignments = arguments.map(|argument| argument.replace(['"', '\''], "")).filter_map(|argument| {
         let assignment =
             argument.strip_prefix("--set").and_then(|rest| rest.split_once('=')).map_or(&*argument, |it| it.1);
-        let Some((field, value)) = assignment.split_once('=') else { continue };
-        settings.entry(field.to_owned()).or_default().push_str(value);
+        assignment.split_once('=').map(|(field, value)| (field.to_owned(), value.to_owned()))
+    });
+    let of_files =
+        passed_files(text, revision).into_iter().map(settings).filter(|it| !it.contains_key("apiVersion")).flatten();
+    let mut joined = Settings::new();
+    of_files.chain(assignments).for_each(|(field, value)| joined.entry(field).or_default().push_str(&value));
+    joined
+}
+
+/// Returns the content of the files that Helm may get with `-f` or `--values`. Its working directory is unknown.
+fn passed_files<'a>(text: &str, revision: &'a Snapshot) -> Vec<&'a str> {
+    if !text.to_lowercase().contains("helm") {
+        return Vec::new();
     }
-    settings
+    let text = text.replace(['"', '\'', '\\'], "").replace('=', " ");
+    let words = Vec::from_iter(text.split_whitespace());
+    let lists = words.array_windows().filter(|[flag, _]| ["-f", "--values"].contains(flag));
+    let suffixes = lists.flat_map(|[_, list]| list.split(',')).map(|name| {
+        let steps = name.rsplit('/').take_while(|step| !step.contains(['$', '}']) && !step.ends_with('.'));
+        steps.fold(PathBuf::new(), |suffix, step| Path::new(step).join(suffix))
+    });
+    let passed = suffixes.filter(|suffix| suffix.file_name().is_some());
+    let passed = passed.flat_map(|suffix| revision.iter().filter(move |(path, _)| path.ends_with(&suffix)));
+    passed.filter_map(|(_, state)| state.text.as_deref()).collect()
 }
 
 /// Returns the settings in a file of values. Only the indentation shows those of a template, which is no valid YAML.
@@ -107,7 +126,7 @@ mod tests {
             ("--set=a=1", "--set=a=1,minio.enabled=false", true),
             ("--set persistence.size=1Gi", "--set 'persistence.size=1Gi' --set a.enabled=true", false),
         ] {
-            assert_eq!(are_risky([old, new].map(flags), true), expected, "{new}");
+            assert_eq!(are_risky([old, new].map(|text| flags(text, &Snapshot::new())), true), expected, "{new}");
         }
         let template = "host: {{ host }}.example\npersistence:\n  enabled: true\n";
         for (old, new, expected) in [

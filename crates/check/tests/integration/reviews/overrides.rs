@@ -53,6 +53,8 @@ fn a_file_that_nothing_reads_may_configure_a_release() {
         ("settings.yaml", parts, ["true", "false"], false),
         ("bin/release", command, ["true", "false"], true),
         ("bin/release", command, [":1", ":2"], false),
+        (".github/workflows/release.yaml", &format!("run: {command}"), ["true", "false"], true),
+        (".gitlab-ci.yml", &format!("script: {command}"), ["true", "false"], true),
         ("README.md", command, ["true", "false"], false),
     ] {
         let report = review(&[("apps/a.yaml", CONFIG_MAP), (file, text)], &[(file, &text.replace(old, new))]);
@@ -62,6 +64,26 @@ fn a_file_that_nothing_reads_may_configure_a_release() {
     for (text, is_unknown) in [(values, false), ("a: b", true)] {
         let new = repository(&[("apps/a.yaml", CONFIG_MAP), ("other.yaml", text)]);
         expect(&compare(old.path(), new.path()), "looks like the values", is_unknown);
+    }
+}
+
+#[test]
+fn a_command_can_pass_another_file_of_values() {
+    let command = |flags: &str| format!("helm upgrade db charts/db {flags}");
+    for (old, new, is_unknown) in [
+        ("", "-f env/small.yaml", true),
+        ("-f env/image.yaml", "\\\n  --values=\"$ROOT/env/image.yaml\",../env/small.yaml", true),
+        ("-f ./env/small.yaml", "", true),
+        ("-f env/small.yaml", "-f env/small.yaml -f env/image.yaml", false),
+        ("", "; kubectl apply -f apps/a.yaml", false),
+    ] {
+        let values = [("env/small.yaml", "persistence: {enabled: false}"), ("env/image.yaml", "image: db")];
+        let claim = CLAIM.replace("spec: {", "spec: {storageClassName: fast, ");
+        let report = review(
+            &[values[0], values[1], ("apps/a.yaml", &claim), ("deploy.sh", &command(old))],
+            &[("deploy.sh", &command(new))],
+        );
+        assert_eq!(severities(&report, "looks like the values") == ["warning"], is_unknown, "{new}: {report}");
     }
 }
 
