@@ -164,7 +164,7 @@ impl<'a> Pairing<'a> {
             let own = previous.filter(|it| old.entries[*it].deployer.lasting_name() == entry.deployer.lasting_name());
             retained.extend(own);
             let is_changed = own.map(|position| &old.entries[position]).is_none_or(|before| {
-                before.manifest.value != entry.manifest.value || before.deployer.is_upgraded_to(entry.deployer)
+                before.manifest.value != entry.manifest.value || before.deployer.is_rolled_out_as(entry.deployer)
             });
             if is_changed || entry.helm_output().is_some() {
                 self.synced.insert((&entry.deployer.site, &entry.deployer.name));

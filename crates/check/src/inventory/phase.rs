@@ -45,7 +45,7 @@ fn excluded<'a>(old: Revision<'a>, new: Revision<'a>, namespace: &str) -> [HashS
     let is_unchanged = |before: &Release, after: &Release| {
         // Random values differ even between two renderings of the same inputs.
         let is_random = !after.deployer.random_inputs.is_empty();
-        !before.deployer.is_upgraded_to(after.deployer) && (is_random || before.content(old) == after.content(new))
+        !before.deployer.is_rolled_out_as(after.deployer) && (is_random || before.content(old) == after.content(new))
     };
     let mut of_previous = HashSet::new();
     for (key, before) in &previous {

@@ -85,8 +85,8 @@ impl Deployer {
         self.tool == Tool::Helm || self.chart.is_some()
     }
 
-    /// Returns whether a chart of this deployer is rendered again for `new`, even if all of its objects stay the same.
-    pub fn is_upgraded_to(&self, new: &Deployer) -> bool {
+    /// Returns whether becoming `new` starts an upgrade or a sync, even if all of its objects stay the same.
+    pub fn is_rolled_out_as(&self, new: &Deployer) -> bool {
         let is_edited = |key: &&str| self.object.at(&["spec", key]) != new.object.at(&["spec", key]);
         let inputs = ["chart", "chartRef", "commonMetadata", "postRenderers", "values", "valuesFrom"];
         let follows_revision = new.packaging.as_ref().is_some_and(Packaging::follows_revision);

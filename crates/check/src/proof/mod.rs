@@ -319,7 +319,7 @@ impl Facts<'_> {
         let is_untouched = |old: &Entry| {
             old.manifest.place.source().text == template
                 && old.deployer.object == deployer.object
-                && !old.deployer.is_upgraded_to(deployer)
+                && !old.deployer.is_rolled_out_as(deployer)
         };
         reads_cluster
             || self.settings.reviews && calls(template, is_random) && self.previous.is_some_and(is_untouched)

@@ -1,7 +1,7 @@
 //! Finds the roots outside of clusters that a change starts to deploy or copies, and places them in the adopting clusters.
 //!
 //! Something outside the repository may have applied such a root to the same cluster, or nothing may have. So a change is
-//! reviewed twice: once without that root, and once as if the cluster had it. No other rule knows about adoptions.
+//! reviewed twice: once without that root, and once as if the cluster had it.
 
 use super::edits::changed_files;
 use super::uncompared::is_documentation;
@@ -99,12 +99,15 @@ impl Adoptions {
                 (_, true) => (readers, Takeover::Release),
                 (_, false) => (readers, Takeover::Edited),
             };
+            if adopters.is_empty() {
+                continue;
+            }
+            let edited = Vec::from_iter(changed.iter().filter(|file| tree.depends_on(file)));
+            if takeover == Takeover::Edited && edited.is_empty() {
+                takeover = Takeover::Unchanged;
+            }
+            adoptions.ended.extend((!is_kept).then(|| address(tree.root)));
             for heirs in Heirs::by_site(new, &adopters) {
-                let edited = Vec::from_iter(changed.iter().filter(|file| tree.depends_on(file)));
-                if takeover == Takeover::Edited && edited.is_empty() {
-                    takeover = Takeover::Unchanged;
-                }
-                adoptions.ended.extend((!is_kept).then(|| address(tree.root)));
                 adoptions.add(&tree, &heirs, takeover, &edited);
             }
         }

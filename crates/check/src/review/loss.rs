@@ -89,7 +89,7 @@ pub(super) fn of_regeneration(before: &Entry, after: &Entry, operation: Operatio
         false => after.replaces_passwords_of(after),
     };
     let is_rendered = operation == Operation::Install
-        || before.deployer.is_upgraded_to(after.deployer)
+        || before.deployer.is_rolled_out_as(after.deployer)
         || after.is_rendered_by_each_sync();
     let is_replaced = is_lost && is_rendered;
     let rollout = if operation == Operation::Install { "installation" } else { "upgrade" };
