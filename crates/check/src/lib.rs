@@ -57,7 +57,7 @@ pub mod internal {
     pub use crate::inventory::{Inventory, Listing};
     pub use crate::parallel::STACK;
     pub use crate::repository::{
-        Chart, SAVED_HEADER, Sources, is_variable_name, read as read_repository, read_current, read_previous,
+        Chart, SAVED_HEADER, Sources, git_in, is_variable_name, read as read_repository, read_current, read_previous,
         read_revisions,
     };
     pub use crate::repository::{PullError, PullOptions, Pulled, RemoteChart, pull};

@@ -56,6 +56,7 @@ pub(crate) use references::{data, is_filled_by_controller, is_stub};
 pub(crate) use sources::deploying_tool;
 pub(crate) use unknown_values::{kind_of, kinds_in};
 pub use variables::is_variable_name;
+pub use work_tree::git_in;
 
 use crate::coverage::{Coverage, Gap};
 use crate::finding::{Finding, Severity};
@@ -126,6 +127,13 @@ impl Sources {
     /// Returns the canonical paths below which no file is a root.
     fn set_aside(&self) -> Vec<PathBuf> {
         self.reserved.iter().chain(&self.schemas).flat_map(|path| path.canonicalize()).collect()
+    }
+
+    /// Returns the canonical forms of those `directories` that have none of the user's paths.
+    fn unnamed(&self, directories: &[PathBuf]) -> Vec<PathBuf> {
+        let canonical = directories.iter().flat_map(|path| path.canonicalize());
+        let named = || self.paths.iter().flat_map(|path| path.canonicalize());
+        canonical.filter(|directory| !named().any(|path| path.starts_with(directory))).collect()
     }
 }
 
@@ -461,8 +469,7 @@ fn select(context: &Context<'_>) -> (Selection, Vec<File>) {
             files.sort_by_cached_key(|file| context.names.locate(file));
         }
     }
-    let mut reserved = sources.set_aside();
-    reserved.retain(|directory| !given.iter().any(|named| named.starts_with(directory)));
+    let reserved = sources.unnamed(&sources.set_aside());
     if sources.reviews {
         let mut optional = selection.files.iter().filter(|file| file.is_optional);
         if let Some(first) = optional.find(|file| context.is_ignored(&file.canonical())) {

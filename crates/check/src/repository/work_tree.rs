@@ -41,15 +41,24 @@ impl WorkTrees {
     }
 
     fn list(&self, top: &Path) -> Option<BTreeSet<PathBuf>> {
-        let mut git = Command::new("git");
-        git.current_dir(top).args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
-        // Git must not use another repository, such as one above `top` or that of a running hook.
+        let mut git = git_in(top);
+        git.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
+        // Git must not use a repository above `top`.
         git.env("GIT_CEILING_DIRECTORIES", top.parent().unwrap_or(top));
-        git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
         let output = process::run(&mut git, self.timeout).ok()?;
         let names = output.split(|byte| *byte == 0).filter(|name| !name.is_empty());
         Some(names.map(|name| PathBuf::from(OsStr::from_bytes(name))).collect())
     }
+}
+
+/// Returns a Git command for the repository that has a directory. A running hook would otherwise select its own.
+pub fn git_in(directory: &Path) -> Command {
+    let mut git = Command::new("git");
+    git.current_dir(directory);
+    for variable in ["GIT_COMMON_DIR", "GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"] {
+        git.env_remove(variable);
+    }
+    git
 }
 
 /// Returns the text of a work tree's Git configuration. In a linked work tree or a submodule, `.git` names another directory.

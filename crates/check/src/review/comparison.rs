@@ -7,6 +7,7 @@ use super::uncompared::{self, Uncompared};
 use super::{
     Action, Change, Edits, Effects, FieldChange, NOT_COMPARED, Review, UpdateResult, diff, is_accepted, key, names,
 };
+use crate::breaking;
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::phase::Phase;
@@ -171,7 +172,8 @@ impl<'a> Comparison<'a, '_> {
                     review.doubt_about_update(position).filter(|_| is_forced && old.get("spec") != new.get("spec"));
                 let cause = doubt.map(|doubt| format!("{doubt}, and a rejected update recreates it"));
                 let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
-                let loss = loss.or(side_effect).or_else(|| review.loss_of_update(before, entry));
+                let is_validated = position < review.updates.len();
+                let loss = loss.or(side_effect).or_else(|| review.loss_of_update(before, entry, is_validated));
                 self.record(entry, site, Action::Change, fields, loss);
             } else if entry.deployer.ignores(new) && !before.deployer.ignores(old) {
                 self.record(entry, site, Action::Orphan, Vec::new(), None);
@@ -458,8 +460,8 @@ impl<'a> Review<'a> {
         self.renderings.before(old).map_or(Some(Loss::Unknown), |preview| rendered::of_deletion(&preview, cause))
     }
 
-    /// Returns the loss from an update that the server accepts.
-    fn loss_of_update(&self, before: &Entry, after: &Entry) -> Option<Loss> {
+    /// Returns the loss from an update that the server accepts. The validation reports the breaking changes of a CRD itself.
+    fn loss_of_update(&self, before: &Entry, after: &Entry, is_validated: bool) -> Option<Loss> {
         let (old, new) = (&before.manifest.value, &after.manifest.value);
         if self.renderings.is_affected(after) {
             let Some((previous, current)) = self.renderings.before(before).zip(self.renderings.after(after)) else {
@@ -475,6 +477,12 @@ impl<'a> Review<'a> {
         }
         if !self.settings.reviews {
             return None;
+        }
+        if !is_validated
+            && is_crd(new)
+            && let Some(change) = breaking::changes(old, new).iter().find(|it| it.severity == Severity::Error)
+        {
+            return Some(Loss::Data(format!("its stored objects may not fit it: {}", change.message)));
         }
         let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
         if owners.iter().any(|owner| !old_owners.contains(owner)) {

@@ -1,10 +1,11 @@
 //! Reads a repository as it was at a Git revision.
 
-use ::check::internal::{Configuration, Inventory, Sources, may_be_manifest, may_interfere, unreported_manifests};
+use ::check::internal::{
+    Configuration, Inventory, Sources, git_in, may_be_manifest, may_interfere, unreported_manifests,
+};
 use object::{Value, yaml};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// The keys of the configuration file that decide how objects are built.
 const BUILD_KEYS: [&str; 4] = ["charts", "namespace", "values", "variables"];
@@ -56,10 +57,7 @@ impl Revision {
         if sources.paths.iter().any(|path| path == Path::new("-")) {
             return Err(Error::StandardInput);
         }
-        let first = Path::new(".").join(sources.paths.first().map_or(Path::new(""), PathBuf::as_path));
-        let inside = first.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new("."));
-        let top = git(inside, &["rev-parse", "--show-toplevel"], None)?.map_err(Error::NoWorkTree)?;
-        let top = Path::new(&top).canonicalize()?;
+        let top = work_tree(&sources.paths)?;
         let named = git(&top, &["rev-parse", "--verify", "--end-of-options", &format!("{revision}^{{commit}}")], None)?;
         let named = named.map_err(|_| Error::UnknownRevision(revision.to_owned()))?;
         let merge_base = git(&top, &["merge-base", &named, "HEAD"], None)?;
@@ -105,6 +103,12 @@ impl Revision {
         let paths = &sources.paths;
         let reason = "the submodule has changed, which can delete data, and its previous commit is not available or its new one is not checked out; fetch and update it";
         let mut found = Vec::from_iter(self.unread.iter().map(|path| (path.clone(), reason.to_owned())));
+        let reason = format!(
+            "this path is outside the work tree {}; review it alone, or move it to --schemas",
+            self.top.display()
+        );
+        let outside = paths.iter().filter(|path| path.canonicalize().is_ok_and(|path| !path.starts_with(&self.top)));
+        found.extend(outside.map(|path| (path.display().to_string(), reason.clone())));
         if !self.omitted.is_empty() {
             let arguments = ["diff", "-z", "--cached", "--name-only", "--no-renames", &self.commit, "--"];
             let staged = git(&self.top, &arguments, None)?.map_err(Error::Git)?;
@@ -214,6 +218,35 @@ impl Revision {
     }
 }
 
+/// Returns the canonical top of the work tree to review. Of those that have one of the paths, that is the outermost one,
+/// preferably with the working directory. A submodule is a part of its superproject, unless the command runs within it.
+fn work_tree(paths: &[PathBuf]) -> Result<PathBuf, Error> {
+    let working_directory = std::env::current_dir()?;
+    let (mut tops, mut failure) = (Vec::<PathBuf>::new(), String::new());
+    for path in paths.iter().map(|path| Path::new(".").join(path)) {
+        let inside = path.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new(".")).canonicalize()?;
+        if tops.iter().any(|top| inside.starts_with(top) && working_directory.starts_with(top)) {
+            continue;
+        }
+        let mut top = match git(&inside, &["rev-parse", "--show-toplevel"], None)? {
+            Ok(top) => Path::new(&top).canonicalize()?,
+            Err(message) => {
+                failure = message;
+                continue;
+            }
+        };
+        while !working_directory.starts_with(&top)
+            && let Ok(outer) = git(&top, &["rev-parse", "--show-superproject-working-tree"], None)?
+            && !outer.is_empty()
+        {
+            top = Path::new(&outer).canonicalize()?;
+        }
+        tops.push(top);
+    }
+    let rank = |top: &PathBuf| (!working_directory.starts_with(top), top.iter().count());
+    tops.into_iter().min_by_key(rank).ok_or(Error::NoWorkTree(failure))
+}
+
 /// Writes the files of a commit to `copy`, with the submodules whose commits the work tree at `top` has. Returns the paths of
 /// the changed submodules that lack that commit, or whose present one is not checked out.
 fn copy_commit(top: &Path, commit: &str, copy: &Path, index: &Path) -> Result<Vec<String>, Error> {
@@ -290,8 +323,8 @@ fn is_built_locally(archive: &Path, dependency: &Value) -> bool {
 
 /// Returns Git's output, or its error message.
 fn git(directory: &Path, arguments: &[&str], index: Option<&Path>) -> Result<Result<String, String>, Error> {
-    let mut command = Command::new("git");
-    command.current_dir(directory).args(arguments).envs(index.map(|index| ("GIT_INDEX_FILE", index)));
+    let mut command = git_in(directory);
+    command.args(arguments).envs(index.map(|index| ("GIT_INDEX_FILE", index)));
     let output = command.output().map_err(Error::NoGit)?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end().to_owned();
     Ok(if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) })

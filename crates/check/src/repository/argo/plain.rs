@@ -13,15 +13,18 @@ use std::collections::HashSet;
 use std::path::Path;
 
 impl Directory {
-    /// Reads the files that Argo CD applies, and that are excluded or outside the user's paths.
+    /// Reads the files that Argo CD applies, and that are excluded, among the schemas or outside the user's paths.
     pub fn read_unselected(&self, context: &Context<'_>) -> Vec<(File, Result<Vec<Manifest>, Finding>)> {
-        if context.names.is_checked(&self.path) && context.omitted() == context.sources.exclude {
+        let mut schemas = context.sources.unnamed(&context.sources.schemas);
+        schemas.retain(|it| context.follows_all() && (it.starts_with(&self.path) || self.path.starts_with(it)));
+        if context.names.is_checked(&self.path) && context.omitted() == context.sources.exclude && schemas.is_empty() {
             return Vec::new();
         }
         let directory = Path::new(&context.names.of(&self.path)).to_owned();
         let is_applied = |file: &File| {
             let path = self.path.join(file.path.strip_prefix(&directory).unwrap_or(&file.path));
-            let is_selected = context.names.is_checked(&path) && !context.excludes(&path);
+            let is_schema = schemas.iter().any(|location| paths::canonical(&path).starts_with(location));
+            let is_selected = context.names.is_checked(&path) && !context.excludes(&path) && !is_schema;
             self.applies(&path) && !is_selected && !context.omits(&path)
         };
         let found = files::select(std::slice::from_ref(&directory), context.omitted()).files;

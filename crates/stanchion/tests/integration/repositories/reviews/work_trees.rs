@@ -98,6 +98,63 @@ fn a_submodule_must_be_checked_out_at_its_new_commit() {
 }
 
 #[test]
+#[ignore = "needs git"]
+fn the_order_of_the_paths_does_not_select_the_repository() {
+    let repository = Repository::new(&[("shop/claim.yaml", &claim("1Gi")), ("shop/a.yaml", &config_map("a"))]);
+    let [submodule, other] = ["b", "c"].map(|name| Repository::new(&[("a.yaml", &config_map(name))]));
+    [&submodule, &other].iter().for_each(|it| it.commit());
+    std::fs::rename(submodule.root.path(), repository.root.path().join("apis")).unwrap();
+    repository.commit();
+    let other = other.root.path().display();
+    repository.reports(&format!("--base HEAD {other} shop"), &["this path is outside the work tree"]);
+    repository.reports(&format!("--base HEAD --accept {other} {other} shop"), &[]);
+
+    repository.write("apis/a.yaml", &config_map("d"));
+    repository.git(&["-C apis commit -q -a -m a", "add apis"]);
+    assert!(repository.reports("--base HEAD apis", &[]).contains("delete ConfigMap/a/b"));
+    std::fs::remove_file(repository.root.path().join("shop/claim.yaml")).unwrap();
+    for paths in ["apis shop", "shop apis", "apis .", &format!("--accept {other} {other} .")] {
+        repository.reports(&format!("--base HEAD {paths}"), &["data loss"]);
+    }
+}
+
+#[test]
+#[ignore = "needs git"]
+fn the_variables_of_a_hook_do_not_select_the_work_tree() {
+    let shop = application("shop", "automated: {prune: true}");
+    let repository = Repository::new(&[("shop.yaml", &shop), ("apps/a.yaml", &claim("2Gi"))]);
+    repository.commit();
+    repository.write("apps/a.yaml", &claim("1Gi"));
+    let mut check = repository.command(PROGRAM);
+    check.env("GIT_DIR", repository.root.path().join(".git")).env("GIT_INDEX_FILE", ".git/index");
+    let text = String::from_utf8(check.args(["check", "--base", "HEAD", "apps"]).output().unwrap().stdout).unwrap();
+    assert!(text.contains("less than") && text.contains("in-cluster: 1 to change\n"), "{text}");
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_crd_is_compared_even_if_it_is_among_the_schemas_or_excluded() {
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gs.x.io},
+  spec: {group: x.io, scope: Namespaced, names: {plural: gs, kind: G}, versions: [{name: v1, served: true, storage: true,
+  schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}}]}}";
+    let shop = application("shop", "");
+    for (beside, flag, expected) in [
+        (&shop, "--schemas apps", "error: CustomResourceDefinition gs.x.io"),
+        (&shop, "--schemas apps/a.yaml", "error: CustomResourceDefinition gs.x.io"),
+        (&shop, "--exclude apps", "data loss"),
+        (&config_map("a"), "--schemas apps", "data loss"),
+        (&config_map("a"), "--skip-kinds CustomResourceDefinition", "data loss"),
+    ] {
+        let repository = Repository::new(&[("shop.yaml", beside), ("apps/a.yaml", crd)]);
+        repository.commit();
+        repository.write("apps/a.yaml", &crd.replace("size:", "count: {type: integer}, size:"));
+        repository.reports(&format!("--base HEAD {flag} ."), &[]);
+        repository.write("apps/a.yaml", &crd.replace("size", "count"));
+        repository.reports(&format!("--base HEAD {flag} ."), &[expected]);
+    }
+}
+
+#[test]
 fn a_previous_directory_is_no_part_of_the_current_files() {
     let repository = Repository::new(&[("base/a.yaml", &claim("2Gi")), ("a.yaml", &claim("1Gi"))]);
     repository.reports("--previous base .", &["less than"]);
@@ -297,7 +354,8 @@ fn each_revision_has_its_own_schemas() {
         ("schemas", "schemas/g_v1.json", schema),
         ("schemas/{{.ResourceKind}}.json", "schemas/g.json", schema),
     ] {
-        for (ignored, expected) in [("", &["error: G a"][..]), ("schemas", &[])] {
+        let found = if text == crd { &["type changed", "error: G a"][..] } else { &["error: G a"] };
+        for (ignored, expected) in [("", found), ("schemas", &[])] {
             let object = "{apiVersion: x.io/v1, kind: G, metadata: {name: a}, size: 5}";
             let repository = Repository::new(&[(file, text), ("own/a.yaml", object), (".gitignore", ignored)]);
             repository.commit();
