@@ -10,7 +10,7 @@ use kinds::internal::other_versions;
 use object::field::Path;
 use object::internal::spelling::distance;
 use object::internal::version::selected;
-use object::{Value, names};
+use object::{Map, Value, names};
 
 /// How the message about an unserved type starts.
 pub(crate) const NO_MATCHES: &str = "no matches for kind";
@@ -105,27 +105,30 @@ pub(crate) fn faults(object: &Value) -> Vec<Diagnostic> {
 /// Reports each part of the metadata that no CRD allows. That is an error only for a deployer, because another kind may be
 /// of an aggregated API, which has its own rules.
 fn metadata_faults(object: &Value) -> Vec<Diagnostic> {
-    let Some(mut metadata) = object.metadata().filter(|_| !object.name().is_empty()).cloned() else {
-        return Vec::new();
-    };
+    let is_named =
+        |metadata: &&Map| metadata.get("name").is_some_and(|name| !name.is_null() && name.as_str() != Some(""));
+    let Some(mut metadata) = object.metadata().filter(is_named).cloned() else { return Vec::new() };
     // The server drops the namespace if the kind is cluster-scoped.
     metadata.remove("namespace");
     let faults = object::metadata::validate(&metadata, false, names::dns1123_subdomain, &Path::ROOT.child("metadata"));
-    let faults = faults.into_iter().map(|fault| (fault.to_string(), fault.field));
+    let faults = faults.into_iter().filter(|_| !object.name().is_empty()).map(|fault| (fault.to_string(), fault.field));
     let severity = if deploying_tool(object).is_some() { Severity::Error } else { Severity::Warning };
     let report =
         |(fault, field): (String, String)| Diagnostic::new(severity, &field, format!("no CRD allows this: {fault}"));
     faults.chain(mistyped_entries(object)).map(|fault| report(fault).caused_by(Cause::InvalidMetadata)).collect()
 }
 
-/// Returns a message and a field for each label or annotation that the server cannot decode.
+/// Returns a message and a field for each name, label or annotation that the server cannot decode.
 fn mistyped_entries(object: &Value) -> Vec<(String, String)> {
     let mistyped = ["labels", "annotations"].into_iter().flat_map(|key| mistyped_metadata(object, key));
     let describe = |(field, expected): (String, Expected)| match expected {
         Expected::Mapping => (format!("{field}: the value is not a mapping"), field),
         Expected::String => (format!("{field}: the value is not a string; quote it"), field),
     };
-    mistyped.map(describe).collect()
+    let is_mistyped =
+        |key: &&str| object.at(&["metadata", key]).is_some_and(|it| !it.is_null() && it.as_str().is_none());
+    let names = ["name", "namespace"].into_iter().filter(is_mistyped);
+    names.map(|key| (format!("metadata.{key}"), Expected::String)).chain(mistyped).map(describe).collect()
 }
 
 /// Returns whether an object is a custom resource whose kind no CRD defines, in any version.

@@ -42,6 +42,7 @@ pub(crate) enum Doubt {
     GuessedValues,
     UnknownParameters,
     Suspended,
+    PlaceholderUrl,
     GuessedSource,
     Unreached,
 }
@@ -72,6 +73,7 @@ impl Doubt {
             Doubt::GuessedValues => "the values that deploy the chart are unknown",
             Doubt::UnknownParameters => "the parameters of its ApplicationSet are unknown",
             Doubt::Suspended => "its deployer is suspended",
+            Doubt::PlaceholderUrl => "its repoURL is a placeholder, so the files are edited before they are deployed",
             Doubt::GuessedSource => "its path exists only in a subdirectory of the repository",
             Doubt::Unreached => "no root is known to deploy it",
         }

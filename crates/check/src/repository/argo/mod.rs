@@ -372,6 +372,10 @@ impl Source<'_> {
         // Every repository has a root.
         let is_plausible = git.is_own || path != Path::new("");
         let found = names.find(file, &[path], |path| is_plausible && is_wanted(path));
+        let url = text(source, &["repoURL"]);
+        // argocd-vault-plugin replaces its own placeholders, and leaves the other files as they are.
+        let is_placeholder = url.contains('<') && url.contains('>') && !url.contains("<path:");
+        build.doubt = build.doubt.max(is_placeholder.then_some(Doubt::PlaceholderUrl));
         build.source_paths.push(match found {
             Some(_) => git.found(written),
             None => git.missing(written, &self.owner, field, Severity::Error),

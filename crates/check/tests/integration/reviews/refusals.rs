@@ -321,3 +321,23 @@ fn a_deployer_has_only_the_versions_of_its_tool() {
         );
     }
 }
+
+#[test]
+fn an_application_with_a_placeholder_for_its_repository_proves_no_error() {
+    for (url, severity) in
+        [("<THIS_REPO_URL>", "warning"), ("https://git.example/<OWNER>/a", "warning"), ("git", "error")]
+    {
+        let application = APPLICATION.replace("repoURL: git", &format!("repoURL: '{url}'"));
+        let files = [("shop.yaml", &*application), ("apps/a.yaml", CONFIG_MAP)];
+        let report = review(&files, &[("apps/b.yaml", &DEPLOYMENT.replace("{name: web}", "{name: <NAME>}"))]);
+        assert_eq!(severities(&report, "metadata.name: Invalid value"), [severity], "{report}");
+    }
+}
+
+#[test]
+fn the_name_of_a_deployer_must_be_a_string() {
+    for (old, new) in [("name: shop", "name: n"), ("name: shop", "name: 2027"), ("namespace: argocd", "namespace: 1")] {
+        let report = review(&[("apps/a.yaml", CONFIG_MAP)], &[("shop.yaml", &APPLICATION.replace(old, new))]);
+        assert_eq!(severities(&report, "is not a string; quote it"), ["error"], "{report}");
+    }
+}
