@@ -201,9 +201,9 @@ pub(crate) fn may_be_intended(difference: &Symptom, state: &Checkpoint, is_edit:
 }
 
 /// Returns whether one of `all` tolerated differences may also be work that the last of some `states` has omitted: a Job
-/// that has not run for the new manifests, a claim that has not grown or has other labels, Pods of an earlier template, a phase that has not
-/// returned to readiness, a condition that still reports progress, a status that has never changed or that names a deleted
-/// object, a remaining copy of a Secret, or a remaining cluster-scoped object with a hashed name.
+/// that has not run for the new manifests, a claim that has not grown or has other labels, Pods of an earlier template, a
+/// phase that has not returned to readiness, a condition that still reports progress, a status that has never changed or
+/// that names a deleted object, a remaining copy of a Secret, or a remaining cluster-scoped object with a hashed name.
 pub(crate) fn may_be_omitted(difference: &Symptom, all: &[Symptom], states: &[Checkpoint]) -> bool {
     let (Some(object), [.., before, after]) = (difference.object(), states) else { return false };
     match (object.builtin_kind(), difference) {
@@ -280,6 +280,11 @@ mod tests {
     use super::*;
     use crate::inputs::tests::steps;
     use crate::leaks::is_leaked;
+    use std::sync::Arc;
+
+    fn reduce(yaml: &str) -> Object {
+        Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap()
+    }
 
     fn classify(actions: &[Action], differences: Vec<Symptom>) -> Differences {
         super::classify(actions, &Checkpoint::default(), &BTreeSet::new(), differences)
@@ -287,7 +292,6 @@ mod tests {
 
     #[test]
     fn a_claim_must_grow_if_it_can_and_no_problem_is_reported() {
-        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
         let fixed = "{apiVersion: v1, kind: StorageClass, metadata: {name: fixed}}";
         let elastic = "{apiVersion: v1, kind: StorageClass, metadata: {name: elastic}, allowVolumeExpansion: true}";
         let set = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, \
@@ -326,7 +330,6 @@ mod tests {
 
     #[test]
     fn a_condition_or_an_event_can_report_that_a_claim_does_not_grow() {
-        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
         let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: db}, \
             spec: {storageClassName: elastic}, status: {phase: Bound}}";
         let class = "{apiVersion: v1, kind: StorageClass, metadata: {name: elastic}, allowVolumeExpansion: true}";
@@ -362,7 +365,6 @@ mod tests {
 
     #[test]
     fn a_remaining_copy_or_a_condition_in_progress_may_be_omitted_work() {
-        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
         let secret = |namespace: &str, value: &str| {
             reduce(&format!(
                 "{{apiVersion: v1, kind: Secret, metadata: {{name: a, namespace: {namespace}}}, data: {{a: {value}}}}}"
@@ -390,7 +392,6 @@ mod tests {
 
     #[test]
     fn only_the_immutable_parts_of_a_claim_may_differ() {
-        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
         let set = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, \
             spec: {volumeClaimTemplates: [{metadata: {name: data}}]}}";
         let state = Checkpoint { objects: vec![reduce(set).into()], ..Checkpoint::default() };
@@ -429,7 +430,6 @@ mod tests {
 
     #[test]
     fn an_autoscaler_decides_the_replicas_but_they_must_be_ready() {
-        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
         for (target, ready, wrong) in [
             ("kind: Deployment, name: web", 2, 0),
             ("name: web", 2, 0),
@@ -460,7 +460,6 @@ mod tests {
 
     #[test]
     fn only_a_volume_of_the_same_resource_explains_a_failed_phase() {
-        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
         let resource =
             |name: &str| reduce(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: {name}, uid: {name}}}}}"));
         let difference = |object: &Object, field: &str, actual: &str| Symptom::Field {
@@ -492,7 +491,6 @@ mod tests {
 
     #[test]
     fn a_claim_without_an_owner_concerns_the_resource_of_its_workload() {
-        let reduce = |yaml: &str| Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap();
         let resource = |name: &str| reduce(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: {name}}}}}"));
         let set = reduce(
             "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: s, ownerReferences: [{kind: Db, name: a}]}, spec: {
@@ -585,8 +583,7 @@ mod tests {
 
     #[test]
     fn work_that_an_edit_has_not_caused_may_be_omitted() {
-        let reduce =
-            |yaml: &str| std::sync::Arc::new(Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap());
+        let reduce = |yaml: &str| Arc::new(reduce(yaml));
         let job = reduce("{apiVersion: batch/v1, kind: Job, metadata: {name: a}}");
         let set = reduce("{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: a}}");
         let [first, second] = [1, 2].map(|edits| {
@@ -617,8 +614,7 @@ mod tests {
 
     #[test]
     fn a_status_must_follow_an_edit_unless_it_may_be_a_log() {
-        let reduce =
-            |yaml: &str| std::sync::Arc::new(Rules::default().reduce(to_json(&Manifest::of(yaml).object)).unwrap());
+        let reduce = |yaml: &str| Arc::new(reduce(yaml));
         let resource = |status: &str| {
             reduce(&format!("{{apiVersion: a.io/v1, kind: Db, metadata: {{name: a}}, status: {{{status}}}}}"))
         };
