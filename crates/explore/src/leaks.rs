@@ -26,15 +26,30 @@ pub(crate) fn is_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) 
         && !(is_dedicated && created.any(|new| is_own_namespace(&new.id)))
 }
 
-/// Returns whether an object may be leaked: nothing shows that it is shared, it keeps running, or it decides on access.
+/// Returns whether an object may be leaked: nothing shows that it is shared, it keeps running, it decides on access, or it
+/// keeps an entry for the resource.
 pub(crate) fn may_be_leaked(object: &Id, actions: &[Action], states: &[Checkpoint]) -> bool {
     let is_active = object.is_workload()
         || matches!(object.builtin_kind(), "CronJob" | "Pod" | "RoleBinding" | "ClusterRoleBinding")
         || object.builtin_kind().ends_with("WebhookConfiguration");
     let may_belong = |old: &Object, name: &str| {
-        is_active || has_hash(&object.name) || labels(old).chain([&*old.id.name]).any(|text| text.contains(name))
+        let mut last = states.last().into_iter().flat_map(|state| &state.objects);
+        is_active
+            || has_hash(&object.name)
+            || labels(old).chain([&*old.id.name]).any(|text| text.contains(name))
+            || last.any(|kept| kept.id == old.id && has_entry_for(kept, name))
     };
     object.builtin_kind() != "Job" && outlives_resource(object, actions, states, may_belong)
+}
+
+/// Returns whether a key or a value outside the metadata of an object has the name of a resource among its words.
+fn has_entry_for(object: &Object, name: &str) -> bool {
+    let spaced = |text: &str| words(&text.replace(|c: char| !c.is_alphanumeric(), "-"));
+    let mut content = object.settings().filter(|(path, _)| !is_within(path, ".metadata"));
+    content.any(|(path, value)| {
+        let key = path.splitn(3, '.').nth(2).unwrap_or_default();
+        [key, state::text(value)].iter().any(|text| spaced(text).contains(&spaced(name)))
+    })
 }
 
 fn labels(object: &Object) -> impl Iterator<Item = &str> {
@@ -179,6 +194,20 @@ mod tests {
             let states = [Checkpoint::default(), state.clone(), state];
             assert!(!is_leaked(&id, &steps("a1 -a1"), &states), "{kind} {metadata}");
             assert_eq!(may_be_leaked(&id, &steps("a1 -a1"), &states), expected, "{kind} {metadata}");
+        }
+    }
+
+    #[test]
+    fn a_shared_object_must_not_keep_the_entry_of_a_deleted_resource() {
+        let state = |data: &str| {
+            let text = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: routes}}, data: {{{data}}}}}");
+            let object = Rules::default().reduce(to_json(&Manifest::of(&text).object)).unwrap();
+            Checkpoint { objects: vec![object.into()], ..Checkpoint::default() }
+        };
+        for (kept, expected) in [("a: b", true), ("a.yaml: b", true), ("all: 'to = a.svc'", true), ("all: data", false)]
+        {
+            let states = [Checkpoint::default(), state("a: b"), state(kept)];
+            assert_eq!(may_be_leaked(&states[1].objects[0].id, &steps("a1 -a1"), &states), expected, "{kept}");
         }
     }
 
