@@ -421,6 +421,13 @@ def with_field(work: Path, field: str) -> str:
 
 
 @long
+def test_the_item_that_an_edit_adds_is_edited_by_another(work: Path) -> None:
+    crd = with_field(work, "users: {type: array, items: {type: object, properties: {name: {type: string}, admin: {type: boolean}}}}")
+    report = json.loads(explore(work, 0, crd, "--operator=./settings.py", "--edits=2", "small.yaml", "-ojson").stdout)
+    assert report["fields"] == {f"Database:spec.{field}": "applied" for field in ["replicas", "users", "users.*.admin", "users.*.name"]}, report
+
+
+@long
 def test_an_object_that_an_edit_adds_is_updated_by_another(work: Path) -> None:
     crd = with_field(work, "backup: {type: object, properties: {bucket: {type: string}}}")
     report = json.loads(explore(work, 1, crd, "--operator=./settings.py creates-backup", "--edits=2", "small.yaml", "-ojson").stdout)
@@ -882,6 +889,13 @@ def test_an_operator_without_children_passes_only_with_a_result(work: Path) -> N
     scenario = {"operator": "./settings.py external silent", "steps": ["small.yaml", "run:true"]}
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
     explore(work, 0, f"--replay={work}/replay")
+
+
+@long
+def test_an_assertion_must_fail_without_the_operator(work: Path) -> None:
+    arguments = ["--operator=./settings.py external", "--oracle=history", "small.yaml"]
+    expect(explore(work, 2, *arguments, "run:sleep 0.1").stderr, "no run: step fails without it")
+    explore(work, 0, *arguments, "run:kubectl wait database/db --for=jsonpath={.status} --timeout=5s")
 
 
 def derive(work: Path, code: int, bugs: str, fault: dict[str, Any] | None, *arguments: str, steps: str = "small.yaml") -> str:

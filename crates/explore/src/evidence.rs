@@ -127,7 +127,9 @@ pub(crate) enum Evidence {
     Nothing,
     /// The operator has changed only the user's custom resources, for example to report a result.
     Claim,
-    /// It has changed another object, or a command of the user has verified its work.
+    /// A command of the user has succeeded after its reaction, and may have verified it.
+    Assertion,
+    /// It has changed another object.
     Work,
 }
 
@@ -142,14 +144,17 @@ pub(crate) fn of(actions: &[Action], run: &Recording) -> Evidence {
     for (action, (activity, checkpoint)) in steps {
         let written = |change| activity.writes.iter().filter(move |it| it.change == change).map(|write| &write.id);
         let is_assertion = matches!(action.step, Step::Run(_)) && activity.user_writes.is_empty();
-        if (is_assertion && has_reacted) || !written(Change::Work).all(is_own) {
+        if !written(Change::Work).all(is_own) {
             return Evidence::Work;
+        }
+        if is_assertion && has_reacted {
+            evidence = Evidence::Assertion;
         }
         has_reacted |= !activity.writes.is_empty();
         reported.extend(written(Change::Status));
         let mut objects = checkpoint.objects.iter();
         if written(Change::Work).next().is_some() || objects.any(|it| reported.contains(&it.id) && has_result(it)) {
-            evidence = Evidence::Claim;
+            evidence = evidence.max(Evidence::Claim);
         }
     }
     evidence

@@ -4,7 +4,7 @@
 //! CEL rules and webhooks.
 
 use crate::edit::{Edit, to_json};
-use crate::scenario::Manifest;
+use crate::scenario::{Manifest, RESERVED};
 use crate::state::{items, text};
 use fnv::FnvHasher;
 use regex::Regex;
@@ -41,8 +41,10 @@ pub(crate) struct Candidate {
     /// Whether the schema can state which values are valid, as for a switch, a number or the absence of a field. A
     /// string may also have to name something that exists.
     pub is_offered: bool,
-    /// Absent if no other valid value was found.
+    /// Absent if no other valid value was found, or if the field `awaits_item`.
     pub edit: Option<Edit>,
+    /// Whether the field belongs to the items of an empty list or map. It can be edited once another edit has added one.
+    pub awaits_item: bool,
     /// Lower ranks are tried first.
     pub rank: u64,
 }
@@ -51,6 +53,11 @@ impl Candidate {
     /// Returns whether the edit also adds the section that contains the field.
     pub fn adds_section(&self) -> bool {
         self.edit.as_ref().is_some_and(|edit| edit.value.is_some() && edit.field.len() < self.leaf.len())
+    }
+
+    /// Returns whether the edit sets more than a scalar.
+    pub fn may_add_item(&self) -> bool {
+        self.edit.iter().flat_map(|edit| &edit.value).any(|value| value.is_object() || value.is_array())
     }
 }
 
@@ -63,7 +70,7 @@ pub(crate) fn schema<'a>(sample: &Manifest, mut manifests: impl Iterator<Item = 
     Some(to_json(served.at(&["schema", "openAPIV3Schema"])?))
 }
 
-/// Returns a change of each field of the spec, and a removal of each optional field that the sample has. Of a list,
+/// Returns a change of each field of the settings, and a removal of each optional field that the sample has. Of a list,
 /// they change the item that one of the `earlier` edits has added, or else the first.
 ///
 /// Reports and replay files show the edits, so an edit repeats no value of the sample. It neither varies a value nor
@@ -76,8 +83,12 @@ pub(crate) fn candidates(
     is_confidential: &dyn Fn(&str) -> bool,
 ) -> Vec<Candidate> {
     let walk = Walk { earlier, seed, is_confidential };
-    let root = to_json(&sample.object);
-    let changes = walk.changes(&schema["properties"]["spec"], &root["spec"], &["spec".to_owned()]);
+    let mut changes = walk.members(schema, &sample.settings(), &[]);
+    // Nearly every operator needs a spec, whether or not its schema says so.
+    changes.retain(|change| match (&change.leaf[..], &change.edit) {
+        ([key], Some((_, None))) => key != "spec",
+        (leaf, _) => leaf.first().is_some_and(|key| !RESERVED.contains(&key.as_str())),
+    });
     let mut siblings = BTreeMap::<Vec<String>, u64>::new();
     for (path, _) in changes.iter().filter(|change| !change.is_in_sample).flat_map(|change| &change.edit) {
         *siblings.entry(path.clone()).or_default() += 1;
@@ -95,7 +106,14 @@ pub(crate) fn candidates(
             field,
             value,
         });
-        Candidate { field, leaf: change.leaf, is_offered: change.is_offered, edit, rank }
+        Candidate {
+            field,
+            leaf: change.leaf,
+            is_offered: change.is_offered,
+            edit,
+            awaits_item: change.awaits_item,
+            rank,
+        }
     });
     candidates.collect()
 }
@@ -128,6 +146,7 @@ struct Change {
     leaf: Vec<String>,
     is_in_sample: bool,
     is_offered: bool,
+    awaits_item: bool,
     reach: Reach,
     /// The path to set and its value. The path is that of the leaf, or of its highest ancestor that is absent.
     edit: Option<(Vec<String>, Option<Value>)>,
@@ -161,6 +180,7 @@ impl Walk<'_> {
             is_in_sample: !current.is_null(),
             is_offered: matches!(type_of(schema, current), "boolean" | "integer" | "number")
                 || schema["enum"].is_array(),
+            awaits_item: false,
             reach: Reach::of(schema, current, name),
             edit: value.map(|value| (path.to_vec(), Some(value))),
         };
@@ -169,6 +189,9 @@ impl Walk<'_> {
                 let mut changes = self.members(schema, current, path);
                 if schema["additionalProperties"].is_object() {
                     changes.push(Change { edit: self.with_entry(schema, current, path), ..own(None) });
+                    if current.as_object().is_none_or(Map::is_empty) {
+                        changes.extend(self.of_absent_item(&schema["additionalProperties"], path, WORD));
+                    }
                 }
                 changes
             }
@@ -176,13 +199,20 @@ impl Walk<'_> {
                 let mut changes = vec![Change { edit: self.with_item(schema, current, path), ..own(None) }];
                 let mut edited = self.earlier.iter().filter_map(|edit| edit.field.strip_prefix(path)?.first());
                 let index = edited.next_back().and_then(|key| key.parse::<usize>().ok()).unwrap_or(0);
-                if let Some(item) = items(current).get(index) {
-                    changes.extend(self.changes(&schema["items"], item, &[path, &[index.to_string()]].concat()));
-                }
+                changes.extend(match items(current).get(index) {
+                    Some(item) => self.changes(&schema["items"], item, &[path, &[index.to_string()]].concat()),
+                    None => self.of_absent_item(&schema["items"], path, "0"),
+                });
                 changes
             }
             _ => vec![own(self.scalar(schema, effective(schema, current), name))],
         }
+    }
+
+    /// Returns the fields that the first item of a list or a map would have, without their edits.
+    fn of_absent_item(&self, schema: &Value, path: &[String], key: &str) -> Vec<Change> {
+        let fields = self.members(schema, &Value::Null, &[path, &[key.to_owned()]].concat()).into_iter();
+        fields.map(|change| Change { edit: None, awaits_item: true, ..change }).collect()
     }
 
     /// Returns the changes of an object's fields, including those that only the sample has.
@@ -208,7 +238,7 @@ impl Walk<'_> {
                 let is_section = current[key].is_object() && path.len() <= 2;
                 let reach = if is_section { Reach::Structure } else { Reach::Setting };
                 let edit = Some((leaf.clone(), None));
-                changes.push(Change { edit, leaf, is_in_sample: true, is_offered: true, reach });
+                changes.push(Change { edit, leaf, is_in_sample: true, is_offered: true, awaits_item: false, reach });
             }
         }
         changes
@@ -411,7 +441,12 @@ mod tests {
             (
                 "a: {type: array, items: {type: object, properties: {name: {type: string}, b: {type: string}}}}",
                 "{}",
-                r#"with spec.a=[{"name":"explore"}]"#,
+                r#"with spec.a=[{"name":"explore"}]; spec.a.0.b later; spec.a.0.name later"#,
+            ),
+            (
+                "a: {type: object, additionalProperties: {type: object, properties: {b: {type: string}}}}",
+                "{}",
+                r#"with spec.a={"explore":{}}; spec.a.explore.b later"#,
             ),
             ("a: {type: object, additionalProperties: {type: boolean}}", "{}", r#"with spec.a={"explore":true}"#),
             (
@@ -422,10 +457,24 @@ mod tests {
             ("r: {type: integer}", "null", r#"with spec={"r":2}"#),
             ("", "{r: {unknown: 1}}", "with spec.r.unknown=2; without spec.r.unknown"),
         ] {
-            let edits = generate(properties, spec, 0).into_iter();
-            let edits: Vec<_> = edits.map(|it| it.edit.map_or("none".to_owned(), |edit| edit.to_string())).collect();
+            let describe = |candidate: Candidate| match candidate.edit {
+                Some(edit) => edit.to_string(),
+                None if candidate.awaits_item => format!("{} later", candidate.leaf.join(".")),
+                None => "none".to_owned(),
+            };
+            let edits = Vec::from_iter(generate(properties, spec, 0).into_iter().map(describe));
             assert_eq!(edits.join("; "), expected, "{properties}");
         }
+    }
+
+    #[test]
+    fn the_settings_beside_the_spec_are_edited_too() {
+        let status = json!({"type": "object", "properties": {"phase": {"type": "string"}}});
+        let schema =
+            json!({"properties": {"kind": {"type": "string"}, "paused": {"type": "boolean"}, "status": status}});
+        let sample = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a}, size: 1}");
+        let edits = candidates(&sample, &schema, &[], 0, &|_| false).into_iter().flat_map(|it| it.edit);
+        assert_eq!(Vec::from_iter(edits.map(|it| it.to_string())), ["with paused=true", "with size=2", "without size"]);
     }
 
     #[test]

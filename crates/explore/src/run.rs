@@ -5,7 +5,6 @@
 
 use crate::checks::Strictness;
 use crate::deadline::Deadline;
-use crate::edit::to_json;
 use crate::error::LostElection;
 use crate::invariant::{Invariant, Monitor};
 use crate::judgement::{Judgement, Transition};
@@ -101,6 +100,15 @@ pub(crate) struct Screening<'a> {
     pub reject: &'a dyn Fn(usize, &Symptom),
 }
 
+/// What a run does beside its steps and its perturbation.
+#[derive(Clone, Copy)]
+enum Purpose<'a> {
+    Steps,
+    Screening(Screening<'a>),
+    /// The operator does not start.
+    Control,
+}
+
 /// A step after which even the expected state has to last for some time.
 #[derive(Clone, Copy, Default)]
 struct Hold {
@@ -113,17 +121,22 @@ impl Runner<'_> {
     pub fn run(&self, actions: &[Action], guide: Option<&Guide>, trial: Option<Trial<'_>>) -> Result<Recording, Error> {
         let restart = trial.filter(|trial| trial.perturbation.fault.restarts());
         let hold = restart.map(|trial| Hold { step: trial.last_step, time: self.scenario.timing.settle });
-        self.record(actions, guide, trial, hold.unwrap_or_default(), None)
+        self.record(actions, guide, trial, hold.unwrap_or_default(), Purpose::Steps)
     }
 
     /// Runs the steps without a fault, and gives the operator `--patience` to finish one of them.
     pub fn run_patiently(&self, actions: &[Action], guide: Option<&Guide>, step: usize) -> Result<Recording, Error> {
-        self.record(actions, guide, None, Hold { step, time: self.scenario.timing.patience }, None)
+        self.record(actions, guide, None, Hold { step, time: self.scenario.timing.patience }, Purpose::Steps)
     }
 
     /// Applies samples in one cluster, and continues after each rejection.
     pub fn screen(&self, screening: Screening<'_>) -> Result<Recording, Error> {
-        self.record(&[], None, None, Hold::default(), Some(screening))
+        self.record(&[], None, None, Hold::default(), Purpose::Screening(screening))
+    }
+
+    /// Takes the steps without the operator.
+    pub fn run_alone(&self, actions: &[Action]) -> Result<Recording, Error> {
+        self.record(actions, None, None, Hold::default(), Purpose::Control)
     }
 
     /// Waits until the exploration has to end, and returns the reason.
@@ -143,9 +156,9 @@ impl Runner<'_> {
         guide: Option<&Guide>,
         trial: Option<Trial<'_>>,
         hold: Hold,
-        screening: Option<Screening<'_>>,
+        purpose: Purpose<'_>,
     ) -> Result<Recording, Error> {
-        let mut results = (0..ELECTIONS).map(|_| self.record_once(actions, guide, trial, hold, screening));
+        let mut results = (0..ELECTIONS).map(|_| self.record_once(actions, guide, trial, hold, purpose));
         let result = results.find(|result| !result.as_ref().is_err_and(Error::is_lost_election));
         result.unwrap_or_else(|| Err(Error::Rig(LostElection.into())))
     }
@@ -156,7 +169,7 @@ impl Runner<'_> {
         guide: Option<&Guide>,
         trial: Option<Trial<'_>>,
         hold: Hold,
-        screening: Option<Screening<'_>>,
+        purpose: Purpose<'_>,
     ) -> Result<Recording, Error> {
         self.deadline.check()?;
         let _running = self.meter.start();
@@ -204,12 +217,13 @@ impl Runner<'_> {
             };
             // A request of the run itself, such as one of the setup, can wait for a webhook for longer than --time.
             let outcome = tokio::select! {
-                outcome = run.execute(hold, screening) => outcome,
+                outcome = run.execute(hold, purpose) => outcome,
                 reason = self.end() => return Err(reason),
             };
+            let is_undisturbed = trial.is_none() && !matches!(purpose, Purpose::Control);
             let (mut unserved_webhooks, mut pod_webhook) = (None, None);
             if let Some(endpoint) =
-                run.endpoint.as_ref().filter(|it| it.is_needed() && trial.is_none() && outcome.is_ok())
+                run.endpoint.as_ref().filter(|it| it.is_needed() && is_undisturbed && outcome.is_ok())
             {
                 let client = &run.cluster.client;
                 let calls = Calls::read(client, endpoint).await.map_err(Error::Rig)?;
@@ -255,7 +269,7 @@ impl Runner<'_> {
                 doubts: run.doubts,
                 hints: run.hints,
             };
-            if trial.is_none() {
+            if is_undisturbed {
                 self.observations.lock().add(actions, &recording);
             }
             Ok(recording)
@@ -318,12 +332,12 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn execute(&mut self, hold: Hold, screening: Option<Screening<'_>>) -> Result<(), Stop> {
+    async fn execute(&mut self, hold: Hold, purpose: Purpose<'_>) -> Result<(), Stop> {
         // A generated edit has only made-up values, and the schema of a CRD has none.
         let given = self.runner.setup.iter().chain(self.actions).filter(|action| action.changes.is_empty());
         for manifest in given.flat_map(|action| &action.manifests).filter(|it| it.id.kind != "CustomResourceDefinition")
         {
-            rig::note_inline(&mut self.cluster.interceptor.state().journal.secrets, &to_json(&manifest.object));
+            rig::note_inline(&mut self.cluster.interceptor.state().journal.secrets, &manifest.settings());
         }
         // The built-in controllers first create the nodes and the default ServiceAccounts.
         self.wait(|run| run.clock.quiet >= TICK).await?;
@@ -337,6 +351,13 @@ impl Run<'_> {
         }
         self.setup = self.cluster.interceptor.state().journal.take_checkpoint();
         self.cluster.interceptor.state().journal.monitor.is_active = true;
+        if matches!(purpose, Purpose::Control) {
+            for step in 1..=self.actions.len() {
+                self.begin(step).await?;
+                self.wait(|run| run.user.current().is_none()).await?;
+            }
+            return Ok(());
+        }
         let mut step = 0;
         while step <= self.actions.len() {
             if let Some(endpoint) =
@@ -368,9 +389,9 @@ impl Run<'_> {
                 step += 1;
             }
         }
-        match screening {
-            Some(screening) => self.screen(screening).await,
-            None => Ok(()),
+        match purpose {
+            Purpose::Screening(screening) => self.screen(screening).await,
+            Purpose::Steps | Purpose::Control => Ok(()),
         }
     }
 

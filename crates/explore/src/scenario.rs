@@ -11,6 +11,9 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
+/// The top-level fields of an object that do not configure it.
+pub(crate) const RESERVED: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
+
 /// An operator, and the steps that a user takes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
@@ -155,6 +158,14 @@ impl Manifest {
 
     pub fn api_version(&self) -> &str {
         self.object.str_at(&["apiVersion"]).unwrap_or_default()
+    }
+
+    /// Returns its `spec` under that key, and the other settings that a custom resource can have beside it.
+    pub fn settings(&self) -> serde_json::Value {
+        let mut object = crate::edit::to_json(&self.object);
+        let is_setting = |key: &str| key == "spec" || self.id.builtin_kind().is_empty() && !RESERVED.contains(&key);
+        object.as_object_mut().into_iter().for_each(|fields| fields.retain(|key, _| is_setting(key)));
+        object
     }
 
     /// Returns whether this is the CRD of an object.

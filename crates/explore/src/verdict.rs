@@ -133,7 +133,7 @@ impl Outcome {
 /// oracles, which only compares runs with each other. The oracles are about the objects that the operator manages.
 pub(crate) fn missing_work(evidence: Evidence, checks: &Checks, is_replay: bool) -> Option<Doubt> {
     let cause = match evidence {
-        Evidence::Work => return None,
+        Evidence::Work | Evidence::Assertion => return None,
         Evidence::Claim if is_replay || checks.oracles.is_empty() => return None,
         Evidence::Claim => "the operator changed only the custom resources of the steps, which does not show its work",
         Evidence::Nothing => "the operator wrote only finalizers, defaults or a status without a result",

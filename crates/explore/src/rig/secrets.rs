@@ -132,10 +132,10 @@ pub(crate) fn declared_credentials(manifest: &Value) -> BTreeSet<String> {
     named_values(manifest).into_iter().map(|(_, value)| value).collect()
 }
 
-/// Notes the passwords that the `spec` of a manifest has itself. That hides each of their copies, so the name of a Secret or
+/// Notes the passwords that the settings of a manifest have themselves. That hides each of their copies, so the name of a Secret or
 /// of its key must not count.
-pub(crate) fn note_inline(secrets: &mut Redactor, manifest: &Value) {
-    for (key, value) in named_values(&manifest["spec"]) {
+pub(crate) fn note_inline(secrets: &mut Redactor, settings: &Value) {
+    for (key, value) in named_values(settings) {
         let may_name_secret = ["secret", "credential"].iter().any(|word| key.to_lowercase().contains(word));
         let may_name_key = names_credential(&value) && !value.contains(char::is_numeric);
         let is_reference = (may_name_secret || may_name_key) && may_be_name(&value);

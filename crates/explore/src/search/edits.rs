@@ -73,13 +73,14 @@ impl History<'_> {
         let search = self.search;
         let mut cases = self.cases();
         for Case { candidate, .. } in &cases {
-            self.cover(candidate, if candidate.edit.is_some() { Coverage::Untried } else { Coverage::NoValue });
+            let is_possible = candidate.edit.is_some() || candidate.awaits_item;
+            self.cover(candidate, if is_possible { Coverage::Untried } else { Coverage::NoValue });
         }
         cases.retain(|case| case.candidate.edit.is_some());
         cases.sort_by_key(|case| case.candidate.rank);
         if cases.is_empty() {
-            let message = "no edit was generated, which needs a step that applies a custom resource whose spec has \
-                fields, before any command changes objects";
+            let message = "no edit was generated, which needs a step that applies a custom resource with \
+                settings, before any command changes objects";
             search.warn(message.to_owned());
         }
         let mut tried: Vec<Tried> = Vec::new();
@@ -127,7 +128,7 @@ impl History<'_> {
         })
     }
 
-    /// Tries further edits on top of each one that adds other objects than the earlier ones.
+    /// Tries further edits on top of each one that adds the first item of a list, or other objects than the earlier ones.
     fn try_follow_ups(&self, mut cases: Vec<Case>, mut tried: Vec<Tried>) -> Result<(), Error> {
         let mut known = BTreeSet::new();
         for _ in 1..MAX_STACKED {
@@ -137,8 +138,10 @@ impl History<'_> {
                 known.extend(result.added.iter().map(|object| object.stable_id()));
                 // Each further replica has objects of its own, but they are like those of the previous one.
                 let is_repeated = case.earlier.iter().any(|edit| edit.field == case.candidate.leaf);
-                if known.len() > count && !is_repeated {
-                    selected.extend(self.follow_ups(case, &result.added)?.into_iter().enumerate());
+                let added = if known.len() > count && !is_repeated { &result.added[..] } else { &[] };
+                let is_right = matches!(result.coverage, Coverage::Applied | Coverage::NoEffect);
+                if !added.is_empty() || is_right && case.candidate.may_add_item() {
+                    selected.extend(self.follow_ups(case, added)?.into_iter().enumerate());
                 }
             }
             // Every addition gets its likeliest edit before any gets its second.
@@ -150,17 +153,21 @@ impl History<'_> {
             let is_late = tried.iter().any(|result| result.coverage == Coverage::Untried);
             if is_late || is_cut {
                 let flag = if is_late { "--time" } else { "--edits" };
-                self.search.warn(format!("not every field of the objects that edits add was edited; raise {flag}"));
+                self.search.warn(format!(
+                    "not every field of the objects and the items that edits add was edited; raise {flag}"
+                ));
             }
         }
         Ok(())
     }
 
-    /// Returns the edits that may update the objects which a case has added, the likeliest first.
+    /// Returns the edits that may update the objects or the item which a case has added, the likeliest first.
     fn follow_ups(&self, case: &Case, objects: &[Arc<Object>]) -> Result<Vec<Case>, Error> {
         let steps = self.steps(case)?;
         let (Some(edit), Some(edited)) = (&case.candidate.edit, steps.last()) else { return Ok(Vec::new()) };
-        let Some(manifest) = edited.manifests.iter().find(|it| it.id.kind == edit.kind && it.id.name == edit.name)
+        let is_edited = |it: &&Manifest| it.id.kind == edit.kind && it.id.name == edit.name;
+        let previous = &steps[if case.earlier.is_empty() { case.sample } else { steps.len() - 2 }];
+        let [Some(previous), Some(manifest)] = [previous, edited].map(|step| step.manifests.iter().find(is_edited))
         else {
             return Ok(Vec::new());
         };
@@ -171,6 +178,11 @@ impl History<'_> {
         };
         let mut candidates = self.candidates(manifest, &edited.edits).unwrap_or_default();
         candidates.retain(|candidate| candidate.edit.as_ref().is_some_and(builds_on_it));
+        if objects.is_empty() {
+            let awaiting = self.candidates(previous, &case.earlier).into_iter().flatten().filter(|it| it.awaits_item);
+            let awaiting = BTreeSet::from_iter(awaiting.map(|candidate| candidate.leaf));
+            candidates.retain(|candidate| awaiting.contains(&candidate.leaf));
+        }
         let addition = Addition { manifest, leaf: &case.candidate.leaf, objects };
         let selected = addition.follow_ups(candidates, &self.search.outcome.lock().fields);
         let follow_up = |candidate| Case { sample: case.sample, earlier: edited.edits.clone(), candidate };
@@ -216,8 +228,9 @@ impl History<'_> {
                     continue;
                 }
                 let candidates = self.candidates(manifest, &[]);
-                let has_settings =
-                    manifest.object.get("spec").and_then(|spec| spec.as_object()).is_some_and(|spec| !spec.is_empty());
+                let has_settings = manifest.settings().as_object().is_some_and(|settings| {
+                    settings.values().any(|it| !it.is_null() && it.as_object().is_none_or(|it| !it.is_empty()))
+                });
                 if manifest.id.builtin_kind().is_empty()
                     && has_settings
                     && candidates.iter().flatten().all(|it| it.edit.is_none())
@@ -247,7 +260,7 @@ impl History<'_> {
     fn candidates(&self, manifest: &Manifest, earlier: &[Edit]) -> Option<Vec<Candidate>> {
         let actions = self.search.runner.setup.iter().chain(&self.given.sequence.actions);
         let schema = generate::schema(manifest, actions.flat_map(|action| &action.manifests))?;
-        let declared = declared_credentials(&to_json(&manifest.object)["spec"]);
+        let declared = declared_credentials(&manifest.settings());
         let secrets = self.secrets.lock();
         // A Secret may have got the made-up word from an earlier edit.
         let is_stored = |text: &str| secrets.found_in(&text.into()).iter().any(|value| value != generate::WORD);

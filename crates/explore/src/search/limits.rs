@@ -3,7 +3,7 @@
 use super::Search;
 use crate::checks::Strictness;
 use crate::custody::{self, Period};
-use crate::evidence;
+use crate::evidence::{self, Evidence};
 use crate::perturbation::Fault;
 use crate::recording::Recording;
 use crate::reference::{self, Reference};
@@ -15,7 +15,7 @@ use crate::scenario::{Action, Sequence, Step};
 use crate::shortcoming::{self, Shortcoming};
 use crate::state::{Baseline, Change, Checkpoint, Id, Symptom};
 use crate::verdict::missing_work;
-use crate::{ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
+use crate::{Error, ExtraFault, Limit, Oracle, Replay, Scope, inputs, plan, workloads};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
@@ -40,6 +40,24 @@ impl Search<'_> {
         };
         let message = format!("the operator may only be waiting for an unready resource, but {detail}");
         self.doubt(Some(Limit::NeverReady), message);
+    }
+
+    /// Records a doubt if the oracles rest on assertions that do not fail without the operator, as a `sleep` does not.
+    pub(super) fn check_assertions(&self, given: &Reference) -> Result<(), Error> {
+        let actions = &given.sequence.actions;
+        let evidence = given.runs.read().iter().map(|run| evidence::of(actions, run)).max();
+        let is_replay = matches!(self.options.scope, Scope::Replay(_));
+        if evidence != Some(Evidence::Assertion) || is_replay || self.checks.oracles.is_empty() {
+            return Ok(());
+        }
+        let control = self.runner.run_alone(actions)?;
+        let last = control.last_step.checked_sub(1).and_then(|index| actions.get(index));
+        let is_command = last.is_some_and(|action| matches!(action.step, Step::Run(_)));
+        if !is_command || !control.symptoms.iter().any(Symptom::is_rejected_step) {
+            let message = "the operator changes no other object, and no run: step fails without it; add one that verifies its work";
+            self.doubt(Some(Limit::MissingWork), message.to_owned());
+        }
+        Ok(())
     }
 
     /// Records the doubts, the warnings and the masked fields of a reference.

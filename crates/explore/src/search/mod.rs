@@ -319,6 +319,7 @@ impl Search<'_> {
 
     /// Does everything that follows the undisturbed runs of the given steps, which are the first reference.
     fn extend_and_perturb(&self, references: &mut Vec<Reference>, stage: &mut Stage) -> Result<(), Error> {
+        self.check_assertions(&references[0])?;
         let derived = self.derive(&references[0].sequence);
         let deadline = self.share_of_time(3);
         references.extend(self.references(&derived, &references[0], |it| self.admits_samples(it, deadline))?);
