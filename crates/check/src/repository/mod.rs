@@ -502,6 +502,9 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     let (mut build, files) =
         (Build::default(), || selection.files.iter().zip(parsed).filter(|(file, _)| !file.is_fragment));
     let skipped = files().filter(|(file, parsed)| file.is_optional && parsed.is_err()).map(|(file, _)| &file.path);
+    for bundle in skipped.clone().filter(|path| context.follows_all() && files::name(path) == "fleet.yaml") {
+        other_tools::report_bundle(bundle, &mut build);
+    }
     let helmfiles = skipped.chain(&selection.templates).filter(|path| other_tools::is_helmfile(path));
     other_tools::report_jsonnet(&selection.jsonnet, &mut build);
     other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);

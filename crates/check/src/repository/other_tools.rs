@@ -75,6 +75,14 @@ pub(super) fn report_helmfiles(helmfiles: &[PathBuf], build: &mut Build) {
     }
 }
 
+/// Reports the settings of a bundle of Rancher Fleet, which can name a chart, a namespace and its clusters.
+pub(super) fn report_bundle(file: &Path, build: &mut Build) {
+    let message = "not checked: the settings of a Fleet bundle";
+    build.gap(Gap::OtherTool, Finding::in_file(Severity::Note, &file.display().to_string(), 0, message));
+    build.opaque(Opaque::Build, vec![file.to_owned()]);
+    build.covered.insert(paths::canonical(file));
+}
+
 /// Returns whether a file lists releases as a helmfile does.
 pub(super) fn is_helmfile(path: &Path) -> bool {
     let text = std::fs::read_to_string(path).unwrap_or_default();

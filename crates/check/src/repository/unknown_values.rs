@@ -54,7 +54,9 @@ pub(super) fn report(
                 }
                 Err(_) => {
                     let is_in_other_chart = || file.ancestors().any(|it| it.join("Chart.yaml").is_file());
-                    (*is_undeployed || is_scripted) && 2 * shared() >= keys.len().max(1) && !is_in_other_chart()
+                    2 * shared() >= keys.len().max(1)
+                        && (*is_undeployed || is_scripted || *may_hold_data)
+                        && !is_in_other_chart()
                 }
             }
         };

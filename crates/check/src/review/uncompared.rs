@@ -54,7 +54,13 @@ pub(super) type Reason = (Severity, String);
 pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: &Edits<'a>) -> Vec<Uncompared<'a>> {
     let mut found = of_namesakes(review);
     // Something outside the repository may apply a leftover, so the edits of its files count.
-    let is_relevant = |it: &&Arc<Deployer>| !it.is_unused() || edits.files.iter().any(|(file, _)| reads(it, file));
+    let is_edited = |old: &&Arc<Deployer>| old.is_unused() && edits.files.iter().any(|(file, _)| old.has_read(file));
+    let edited = review.old.deployers.iter().filter(is_edited).filter_map(|old| successors.of(old));
+    // A build that fails for a deleted file no longer names it.
+    let broken = HashSet::<_>::from_iter(edited.filter(|new| new.extent == Extent::Failed).map(key));
+    let is_relevant = |it: &&Arc<Deployer>| {
+        !it.is_unused() || broken.contains(&key(it)) || edits.files.iter().any(|(file, _)| reads(it, file))
+    };
     for old in review.old.deployers.iter().filter(is_relevant) {
         let current = successors.of(old).filter(|new| new.name == old.name).unwrap_or(old);
         found.extend(

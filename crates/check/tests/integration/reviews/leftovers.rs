@@ -525,3 +525,12 @@ fn an_example_without_a_namespace_is_a_template_for_other_objects() {
         expect(&review(&files, &[("apps/claim.yaml", CLAIM)]), r#""severity":"warning""#, is_rejected);
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_deleted_base_of_a_leftover_overlay_is_reported() {
+    let kept = [("flux.yaml", FLUX), ("apps/a.yaml", CONFIG_MAP), ("old/kustomization.yaml", "resources: [../base]")];
+    let base = [("base/kustomization.yaml", "resources: [a.yaml]"), ("base/a.yaml", CLAIM)];
+    let report = compare(repository(&[&kept[..], &base].concat()).path(), repository(&kept).path());
+    assert_eq!(severities(&report, "not compared"), ["warning"], "{report}");
+}

@@ -167,14 +167,15 @@ fn a_file_that_no_release_reads_may_have_the_values_of_a_chart() {
     let script = ("deploy.sh", "helm upgrade shop chart -f env/prod.yaml");
     let database =
         "{{ if .Values.persistent }}\napiVersion: example.com/v1\nkind: Database\nmetadata: {name: a}\n{{ end }}";
-    let cases: [(&Files, &str, &str, bool); 9] = [
+    let cases: [(&Files, &str, &str, bool); 10] = [
         (&[(TEMPLATE, database), ("argo.yaml", &known), script], "env/prod.yaml", "persistent: V", true),
         (&[(TEMPLATE, &template), ("argo.yaml", &known)], "a.sh", "helm upgrade a chart --set persistent=V", true),
         (&[(TEMPLATE, &generator)], "env/prod.yaml", "persistent: V", true),
         (&[(TEMPLATE, &template)], "chart/env/prod.yaml", "persistent: V", true),
         (&[(TEMPLATE, &template), ("argo.yaml", &known)], "chart/env/prod.yaml", "persistent: V", true),
         (&[(TEMPLATE, &template), ("argo.yaml", &known)], "chart/ci/prod.yaml", "persistent: V", false),
-        (&[(TEMPLATE, &template), ("argo.yaml", &known)], "env/prod.yaml", "persistent: V", false),
+        (&[(TEMPLATE, &template), ("argo.yaml", &known)], "env/prod.yaml", "persistent: V", true),
+        (&[(TEMPLATE, &template), ("argo.yaml", &known)], "env/prod.yaml", "{persistent: V, a: 1, b: 1}", false),
         (&[(TEMPLATE, &template), ("argo.yaml", &known), script], "env/prod.yaml", "{persistent: V, a: 1, b: 1}", true),
         (&subchart, "env/prod.yaml", "db: {persistent: V}", true),
     ];
@@ -187,6 +188,41 @@ fn a_file_that_no_release_reads_may_have_the_values_of_a_chart() {
             is_unknown,
             "{more:?}: {report}"
         );
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_new_default_may_affect_a_release_whose_values_lie_outside_the_chart() {
+    let known = application("dev", "path: chart, helm: {values: 'persistent: true'}");
+    let defaults = |persistent: bool| format!("{{persistent: {persistent}, replicas: 1}}");
+    for (other, is_unknown) in [("replicas: 3", true), ("theme: dark", false)] {
+        let (template, values) = (optional_claim(), defaults(true));
+        let files = [
+            REMOTES,
+            CHART,
+            (TEMPLATE, &template),
+            ("chart/values.yaml", &values),
+            ("argo.yaml", &known),
+            ("env/prod.yaml", other),
+        ];
+        let report = review(&files, &[("chart/values.yaml", &defaults(false))]);
+        assert_eq!(
+            severities(&report, "deployed values are unknown").contains(&"warning".to_owned()),
+            is_unknown,
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn the_settings_of_a_fleet_bundle_are_not_compared() {
+    let files = [("shop/fleet.yaml", "defaultNamespace: shop"), ("shop/a.yaml", CLAIM), ("shop/b.yaml", CONFIG_MAP)];
+    for (edit, is_unknown) in
+        [(("shop/fleet.yaml", "defaultNamespace: store"), true), (("shop/c.yaml", DEPLOYMENT), false)]
+    {
+        let report = review(&files, &[edit]);
+        assert_eq!(severities(&report, "not compared").contains(&"warning".to_owned()), is_unknown, "{report}");
     }
 }
 
