@@ -61,7 +61,7 @@ impl Opaque {
             }
             Opaque::Build => "files that could not be built",
             Opaque::Defaults => {
-                "a chart whose deployed values are unknown (list it under `charts` in the configuration file)"
+                "a chart whose deployed values are unknown (list each of its releases under `charts` in the configuration file)"
             }
             Opaque::Omission => "a build that lacks a remote base or the files of Flux's bootstrap",
             Opaque::OtherTool => "the input of a plugin or another tool",

@@ -42,7 +42,11 @@ pub(crate) fn check(revision: Revision, change: Option<Change>, settings: &Setti
         change.map(|it| [it.deleted, &previous.deleted(&rendered, &it, settings)].concat()).unwrap_or_default();
     let change = change.map(|it| Change { old: Revision { entries: &old_entries, ..it.old }, deleted: &deleted, ..it });
     let found = check_entries(Revision { entries: &entries, ..revision }, change, settings);
-    found.into_iter().map(|(position, diagnostic)| rendered.attribute(position, diagnostic)).collect()
+    found
+        .into_iter()
+        .map(|(position, diagnostic)| rendered.attribute(position, diagnostic))
+        .chain(rendered.conflicts())
+        .collect()
 }
 
 fn check_entries(revision: Revision, change: Option<Change>, settings: &Settings) -> Vec<(usize, Diagnostic)> {

@@ -1,15 +1,16 @@
 //! The objects that KubeVela Applications render, as users and targets of references.
 
 use super::name;
-use crate::finding::Diagnostic;
+use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::Manifest;
 use crate::inventory::pairing::Revision;
 use crate::inventory::{Entry, Site};
+use crate::repository::fields::{list, text};
 use crate::review::{self, Renderings};
 use crate::settings::Settings;
 use crate::{parallel, platform};
 use object::Value;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 /// The rendered objects of one revision.
 pub(super) struct Rendered<'a> {
@@ -77,6 +78,30 @@ impl<'a> Rendered<'a> {
             }
         }
         deleted
+    }
+
+    /// Reports the Applications that render an object of another one. KubeVela rejects that without a policy for it.
+    pub fn conflicts(&self) -> Vec<(usize, Diagnostic)> {
+        let may_share = |application: &Entry| {
+            let mut policies = list(&application.manifest.value, &["spec", "policies"]).iter();
+            policies.any(|policy| ["read-only", "shared-resource"].contains(&text(policy, &["type"])))
+        };
+        let mut owners: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        for ((position, _), (application, entry)) in self.objects.iter().zip(self.own_entries()) {
+            if entry.deployer.site.is_cluster && !may_share(application) {
+                owners.entry((&entry.deployer.site, entry.manifest.qualified_name())).or_default().push(*position);
+            }
+        }
+        let name = |position: &usize| self.revision.entries[*position].manifest.qualified_name();
+        let mut found = Vec::new();
+        for ((_, object), positions) in owners.iter().filter(|(_, positions)| positions.len() > 1) {
+            for position in positions {
+                let Some(other) = positions.iter().map(name).find(|other| *other != name(position)) else { continue };
+                let message = format!("{other} renders {object} too, so only the first of them can apply it");
+                found.push((*position, Diagnostic::new(Severity::Warning, "", message).caused_by(Cause::Reference)));
+            }
+        }
+        found
     }
 
     /// Moves the diagnostic of a rendered object to its Application. `position` is among [`Self::entries`].

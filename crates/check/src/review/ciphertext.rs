@@ -31,7 +31,7 @@ pub(super) fn is_ciphertext(Entry { manifest, deployer, .. }: &Entry) -> bool {
 }
 
 /// Reports the entries of an object that a change leaves unusable for SOPS, or for the server after their decryption.
-pub(super) fn damaged_entries(before: Option<&Entry>, entry: &Entry) -> Vec<String> {
+pub(super) fn damaged_entries(review: &Review, before: Option<&Entry>, entry: &Entry) -> Vec<String> {
     let Some(new) = &entry.manifest.unknowns.encryption else { return Vec::new() };
     let old = before.and_then(|before| before.manifest.unknowns.encryption.as_deref()).cloned().unwrap_or_default();
     let mut warnings = Vec::new();
@@ -44,7 +44,8 @@ pub(super) fn damaged_entries(before: Option<&Entry>, entry: &Entry) -> Vec<Stri
     }
     for (field, value) in new.encrypted.iter().filter(|pair| !old.encrypted.contains(pair)) {
         // The field is an input of the cipher.
-        let mut others = old.encrypted.iter().chain(&new.encrypted).filter(|(other, _)| other != field);
+        let previous = review.old.entries.iter().filter_map(|old| old.manifest.unknowns.encryption.as_deref());
+        let mut others = previous.chain([&**new]).flat_map(|it| &it.encrypted).filter(|(other, _)| other != field);
         if let Some((other, _)) = others.find(|(_, text)| text == value) {
             warnings.push(format!(
                 "{field} has the ciphertext of {other}, which SOPS decrypts only for one of them; edit the file with sops"

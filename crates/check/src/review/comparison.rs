@@ -7,7 +7,6 @@ use super::uncompared::{self, Uncompared};
 use super::{
     Action, Change, Edits, Effects, FieldChange, NOT_COMPARED, Review, UpdateResult, diff, is_accepted, key, names,
 };
-use crate::breaking;
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::phase::Phase;
@@ -15,7 +14,6 @@ use crate::inventory::servers::defined_type;
 use crate::inventory::{Conversion, Deployer, Entry, Extent, Operation, Site, Tool, Update, has_protection};
 use crate::platform;
 use crate::proof::Doubt;
-use crate::repository::fields::list;
 use crate::settings::Settings;
 use object::Value;
 use std::collections::{HashMap, HashSet};
@@ -149,6 +147,10 @@ impl<'a> Comparison<'a, '_> {
                 }
             }
             let scaling = loss::of_scaling(old, if is_sent { new } else { old }, || review.autoscalers(new, site));
+            // An autoscaler can affect the objects of an Application that render as before.
+            let is_unchanged = is_redefined && fields.is_empty() && !review.renderings.is_unknown(entry);
+            let scaling =
+                scaling.or_else(|| is_unchanged.then(|| review.loss_of_update(before, entry, true)).flatten());
             let may_fail = is_sent && review.settings.reviews && entry.deployer.tracks(entry.manifest);
             let on_failure = may_fail.then(|| entry.deployer.deletion_on_failure(new, before, operation)).flatten();
             let without_api = entry
@@ -301,7 +303,11 @@ impl<'a> Comparison<'a, '_> {
             let cause = format!("{} is deleted, which deletes it", container.qualified_name());
             for (position, entry) in review.old.entries.iter().enumerate() {
                 let site = review.pairing.site(entry.deployer);
-                if !contains(container, entry.manifest, review.settings) || !site.may_overlap(container_site) {
+                if !site.may_overlap(container_site) {
+                    continue;
+                }
+                if !contains(container, &entry.manifest.value, review.settings) {
+                    self.delete_rendered_contents(entry, site, container);
                     continue;
                 }
                 let name = entry.manifest.qualified_name();
@@ -314,6 +320,22 @@ impl<'a> Comparison<'a, '_> {
                 let action = if review.pairing.is_paired(position) { Action::Recreate } else { Action::Delete };
                 self.record(entry, site, action, fields, review.loss_of_deletion(entry, &cause));
             }
+        }
+    }
+
+    /// Warns about the data that an Application renders into a deleted container.
+    fn delete_rendered_contents(&mut self, entry: &Entry<'a>, site: &'a Site, container: &Manifest) {
+        let review = self.review;
+        let preview = platform::is_application(&entry.manifest.value).then(|| review.renderings.before(entry));
+        let Some(mut preview) = preview.flatten() else { return };
+        preview.objects.retain(|object| contains(container, object, review.settings));
+        let loss = rendered::of_deletion(&preview, &format!("{} is deleted", container.qualified_name()));
+        let name = entry.manifest.qualified_name();
+        let is_listed = |it: &Change| it.cluster == site.name && it.object == name;
+        if loss.is_some() && !self.effects.changes.iter().any(|it| is_listed(it) && it.loses_data) {
+            let listed = self.effects.changes.extract_if(.., |it| is_listed(it) && it.action == Action::Change);
+            let fields = listed.flat_map(|it| it.fields).collect();
+            self.record(entry, site, Action::Change, fields, loss);
         }
     }
 
@@ -429,12 +451,12 @@ fn lag_behind_files(Entry { manifest, deployer, .. }: &Entry) -> Option<&'static
 }
 
 /// Returns whether an object is in a Namespace, or is a custom resource of a CRD.
-fn contains(container: &Manifest, member: &Manifest, settings: &Settings) -> bool {
-    let (group, _, kind) = type_of(&member.value);
+fn contains(container: &Manifest, member: &Value, settings: &Settings) -> bool {
+    let (group, _, kind) = type_of(member);
     if is_crd(&container.value) {
         return defined_type(&container.value) == Some((group, kind));
     }
-    match (member.value.namespace(), is_namespaced(&member.value)) {
+    match (member.namespace(), is_namespaced(member)) {
         (_, Some(false)) | ("", None) => false,
         ("", Some(true)) => container.name() == settings.options.namespace,
         (namespace, _) => container.name() == namespace,
@@ -448,7 +470,7 @@ impl<'a> Review<'a> {
         let find = |entries: &'a [Entry<'a>], site_of: &dyn Fn(&'a Deployer) -> &'a Site| {
             let own = entries.iter().filter(|entry| site_of(entry.deployer) == site);
             let others = entries.iter().filter(|entry| shares_cluster(site_of(entry.deployer)));
-            loss::autoscaler_of(workload, own.chain(others).map(|entry| &entry.manifest.value))
+            loss::autoscaler_of(workload, own.chain(others).flat_map(|entry| self.renderings.with_objects(entry)))
         };
         [find(self.old.entries, &|old| self.pairing.site(old)), find(self.new.entries, &|new| &new.site)]
     }
@@ -473,24 +495,11 @@ impl<'a> Review<'a> {
                 Version { application: old, preview: &previous },
                 Version { application: new, preview: &current },
                 of_charts.any(|entry| entry.has_password() || loss::is_at_stake(&entry.manifest.value)),
+                &|workload| self.autoscalers(workload, &after.deployer.site),
             );
         }
-        if !self.settings.reviews {
-            return None;
-        }
-        if !is_validated
-            && is_crd(new)
-            && let Some(change) = breaking::changes(old, new).iter().find(|it| it.severity == Severity::Error)
-        {
-            return Some(Loss::Data(format!("its stored objects may not fit it: {}", change.message)));
-        }
-        let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
-        if owners.iter().any(|owner| !old_owners.contains(owner)) {
-            let cause =
-                "the garbage collector deletes it unless the cluster has an owner with the UID that it now names";
-            return self.loss_of_deletion(before, cause).or_else(|| loss::of_spec(old, new));
-        }
-        loss::of_spec(old, new)
+        let on_deletion = |cause: &str| self.loss_of_deletion(before, cause);
+        self.settings.reviews.then(|| loss::of_update([old, new], is_validated, on_deletion)).flatten()
     }
 
     /// Returns why the cluster may reject the update of a current entry although no rejection was seen here.

@@ -2,7 +2,9 @@
 
 use super::harmless::{self, STORAGE_KEYS};
 use super::volumes;
-use crate::input::{is_namespaced, type_of};
+use crate::breaking;
+use crate::finding::Severity;
+use crate::input::{is_crd, is_namespaced, type_of};
 use crate::inventory::replica::first_ordinal;
 use crate::inventory::{Entry, Operation};
 use crate::platform;
@@ -68,8 +70,12 @@ pub(super) enum Loss {
 
 /// Returns the loss from deleting any object but an Application. `cause` says why it is deleted.
 pub(super) fn of_deletion(old: &Entry, cause: &str) -> Option<Loss> {
-    let object = &old.manifest.value;
-    match data_of(old) {
+    of_deleted(&old.manifest.value, data_of(old), cause)
+}
+
+/// Like [`of_deletion`], for an object with the description of its data.
+pub(super) fn of_deleted(object: &Value, data: Option<&str>, cause: &str) -> Option<Loss> {
+    match data {
         Some(data) if !may_create_data(object) => Some(Loss::Data(format!("{cause}, together with {data}"))),
         _ => may_own_data(object).then_some(Loss::Unknown),
     }
@@ -101,7 +107,26 @@ pub(super) fn of_regeneration(before: &Entry, after: &Entry, operation: Operatio
     })
 }
 
-/// Returns the loss from the other edits of an object.
+/// Returns the loss from an update that keeps an object, whoever applies it. `on_deletion` returns that from deleting it for
+/// some cause. `is_validated` is whether the validation reports the breaking changes of a CRD itself.
+pub(super) fn of_update(
+    [old, new]: [&Value; 2],
+    is_validated: bool,
+    on_deletion: impl FnOnce(&str) -> Option<Loss>,
+) -> Option<Loss> {
+    if !is_validated
+        && is_crd(new)
+        && let Some(change) = breaking::changes(old, new).iter().find(|it| it.severity == Severity::Error)
+    {
+        return Some(Loss::Data(format!("its stored objects may not fit it: {}", change.message)));
+    }
+    let [old_owners, owners] = [old, new].map(|object| list(object, &["metadata", "ownerReferences"]));
+    let cause = "the garbage collector deletes it unless the cluster has an owner with the UID that it now names";
+    let is_collected = owners.iter().any(|owner| !old_owners.contains(owner));
+    is_collected.then(|| on_deletion(cause)).flatten().or_else(|| of_spec(old, new))
+}
+
+/// Returns the loss from the edits of an object's settings.
 pub(super) fn of_spec(old: &Value, new: &Value) -> Option<Loss> {
     let [before, after] = [old, new].map(|volume| text(volume, &RECLAIM_POLICY));
     if before != after && !["", "Retain"].contains(&after) && !["Delete", "Recycle"].contains(&before) {

@@ -65,7 +65,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>) -> Vec<
             warnings
                 .push(format!("{} is not known to decrypt it, so the cluster gets SOPS's ciphertext", deployer.name));
         }
-        warnings.extend(damaged_entries(before, entry));
+        warnings.extend(damaged_entries(review, before, entry));
         let never_runs = |entry: &Entry| entry.deployer.has_unknown_phase(&entry.manifest.value);
         if never_runs(entry) && !before.is_some_and(never_runs) {
             warnings.push("Argo CD never runs this hook, because it names no phase such as PreSync".to_owned());

@@ -16,13 +16,16 @@ pub(super) struct Version<'a> {
     pub preview: &'a Preview,
 }
 
+/// Returns the previous and the current autoscaler of a workload, among all objects of its cluster.
+type Autoscalers<'a, 'v> = &'a dyn Fn(&Value) -> [Option<&'v Value>; 2];
+
 /// Returns the loss from deleting an Application. `cause` says why it is deleted.
 pub(super) fn of_deletion(old: &Preview, cause: &str) -> Option<Loss> {
-    of_objects(old, &Preview::default(), |names| format!("{cause}, together with {names}"))
+    of_objects(old, &Preview::default(), &|_| [None; 2], |names| format!("{cause}, together with {names}"))
 }
 
 /// Returns the loss from updating an Application. `has_chart_data` is whether its charts have data at stake.
-pub(super) fn of_update(old: Version, new: Version, has_chart_data: bool) -> Option<Loss> {
+pub(super) fn of_update(old: Version, new: Version, has_chart_data: bool, autoscalers: Autoscalers) -> Option<Loss> {
     let has_data = has_chart_data || old.preview.objects.iter().any(loss::is_at_stake);
     // The comparison sees that a removed component loses its release, but not that no step installs a declared one.
     let is_declared =
@@ -34,18 +37,27 @@ pub(super) fn of_update(old: Version, new: Version, has_chart_data: bool) -> Opt
     {
         return Some(Loss::Unknown);
     }
-    of_objects(old.preview, new.preview, |names| format!("the update deletes {names}"))
+    of_objects(old.preview, new.preview, autoscalers, |names| format!("the update deletes {names}"))
 }
 
 /// Returns the loss between two renderings. `explain` turns the names of the lost objects into a sentence.
-fn of_objects(before: &Preview, after: &Preview, explain: impl FnOnce(&str) -> String) -> Option<Loss> {
-    let names = Vec::from_iter(before.objects.iter().filter_map(|object| lost_data(object, before, after)));
+fn of_objects(
+    before: &Preview,
+    after: &Preview,
+    autoscalers: Autoscalers,
+    explain: impl FnOnce(&str) -> String,
+) -> Option<Loss> {
+    let names = Vec::from_iter(before.objects.iter().filter_map(|object| lost_data(object, after, autoscalers)));
     if !names.is_empty() {
         return Some(Loss::Data(explain(&names.join(", "))));
     }
     before.objects.iter().find_map(|old| match successor(old, after) {
         Some(new) if redeploys(old, new) => Some(Loss::Unknown),
-        Some(new) => loss::of_spec(old, new),
+        Some(new) => match loss::of_update([old, new], false, |cause| loss::of_deleted(old, loss::data_in(old), cause))
+        {
+            Some(Loss::Data(sentence)) => Some(Loss::Data(format!("{}: {sentence}", qualified_name(old)))),
+            other => other,
+        },
         None => loss::is_at_stake(old).then_some(Loss::Unknown),
     })
 }
@@ -57,12 +69,10 @@ fn successor<'a>(old: &Value, after: &'a Preview) -> Option<&'a Value> {
 }
 
 /// Names the data that an object has before an update but not after it.
-fn lost_data(old: &Value, before: &Preview, after: &Preview) -> Option<String> {
+fn lost_data(old: &Value, after: &Preview, autoscalers: Autoscalers) -> Option<String> {
     let name = qualified_name(old);
     let Some(new) = successor(old, after) else { return loss::data_in(old).map(|_| name) };
-    let autoscalers =
-        || [loss::autoscaler_of(old, before.objects.iter()), loss::autoscaler_of(new, after.objects.iter())];
-    loss::of_scaling(old, new, autoscalers).map(|_| format!("claims of {name}"))
+    loss::of_scaling(old, new, || autoscalers(new)).map(|_| format!("claims of {name}"))
 }
 
 /// Returns whether the edit of a rendered deployer or Application can change its own objects, which are not built.

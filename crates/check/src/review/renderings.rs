@@ -40,11 +40,16 @@ impl<'a> Renderings<'a> {
             let changed = all.iter().filter(|entry| !has_twin(side, entry, &definitions));
             edited.extend(changed.map(|entry| format!("\"{}", entry.manifest.name())));
         }
+        // Only a rendering shows whether an Application has the target of an autoscaler. A Deployment has no claims of its own.
+        let may_scale_data =
+            |it: &Value| it.str_at(&["spec", "scaleTargetRef", "kind"]).is_some_and(|it| it != "Deployment");
+        let autoscalers = [old, new].map(|revision| of_kind(revision, may_scale_data));
+        let is_rescaled = (0..2).any(|side| autoscalers[side].iter().any(|entry| !has_twin(side, entry, &autoscalers)));
         let mut affected = Vec::new();
         for (side, all) in applications.iter().enumerate() {
             let is_affected = |entry: &&&'a Entry<'a>| {
                 let text = json::to_string(&entry.manifest.value);
-                !has_twin(side, entry, &applications) || edited.iter().any(|name| text.contains(name))
+                is_rescaled || !has_twin(side, entry, &applications) || edited.iter().any(|name| text.contains(name))
             };
             affected.extend(all.iter().filter(is_affected).map(|entry| (side, *entry)));
         }
@@ -69,7 +74,13 @@ impl<'a> Renderings<'a> {
             .filter(|object| type_of(object).2 == "Secret")
     }
 
-    /// Returns whether an entry is an Application that is edited, or that uses an edited definition.
+    /// Returns the object of an entry, followed by those that it renders if it is affected.
+    pub(super) fn with_objects<'r>(&'r self, entry: &Entry<'r>) -> impl Iterator<Item = &'r Value> + use<'r> {
+        let rendered = self.objects.get(&address(entry)).and_then(Option::as_ref).map(|preview| &preview.objects[..]);
+        std::iter::once(&entry.manifest.value).chain(rendered.unwrap_or_default())
+    }
+
+    /// Returns whether an entry is an Application that is edited, or that may use an edited definition or autoscaler.
     pub fn is_affected(&self, entry: &Entry) -> bool {
         self.objects.contains_key(&address(entry))
     }

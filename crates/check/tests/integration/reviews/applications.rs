@@ -90,3 +90,58 @@ fn the_data_of_a_chart_depends_on_the_placement_of_its_component() {
         }
     }
 }
+
+fn embedded(object: &str) -> String {
+    let value = object::yaml::parse(object.as_bytes()).unwrap();
+    application(&component_of(&object::json::to_string(&value)), "")
+}
+
+#[test]
+fn an_update_loses_the_same_data_in_an_application_as_outside() {
+    let crd = WIDGETS.replace("type: object", "type: object, properties: {note: {type: string}}");
+    let owned = "name: data, ownerReferences: [{apiVersion: v1, kind: Pod, name: a, uid: b}]";
+    for (object, old, new, loss) in [
+        (&*crd, "note:", "text:", Some("stored values are pruned")),
+        (&crd, "note:", "text: {type: string}, note:", None),
+        (CLAIM, "name: data", owned, Some("the garbage collector deletes it")),
+    ] {
+        let report = review_edit(&embedded(object), &embedded(&object.replace(old, new)));
+        assert_eq!(severities(&report, loss.unwrap_or("data loss")).len(), usize::from(loss.is_some()), "{report}");
+    }
+}
+
+#[test]
+fn an_autoscaler_reaches_into_and_out_of_an_application() {
+    let set = STATEFUL_SET.replace("${V}", "3");
+    for (range, is_lost) in [("maxReplicas: 2", true), ("minReplicas: 3, maxReplicas: 5", false)] {
+        let scaler = format!(
+            "{{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {{name: db}},
+            spec: {{{range}, scaleTargetRef: {{apiVersion: apps/v1, kind: StatefulSet, name: db}}}}}}"
+        );
+        for (set, scaler) in [(&embedded(&set), &scaler), (&set, &embedded(&scaler))] {
+            expect(&review(&[("a.yaml", set)], &[("b.yaml", scaler)]), "data loss", is_lost);
+        }
+    }
+}
+
+#[test]
+fn a_deleted_namespace_takes_the_claim_that_an_application_renders_into_it() {
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: store}}";
+    for (place, is_lost) in [("store", true), ("other", false)] {
+        let shop = embedded(&CLAIM.replace("name: data", &format!("name: data, namespace: {place}")));
+        let report = review(&[("a.yaml", &shop), ("b.yaml", namespace)], &[("b.yaml", CONFIG_MAP)]);
+        expect(&report, "together with PersistentVolumeClaim/", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn two_applications_cannot_render_one_object() {
+    let shared = "policies: [{name: a, type: shared-resource, properties: {rules: [{selector: {}}]}}]";
+    for (fields, count) in [("", 2), (shared, 0)] {
+        let shop = application("", fields).replace("}, ]", "}]");
+        let copy = shop.replace("name: shop", "name: copy");
+        let report = review(&[("flux.yaml", FLUX), ("apps/a.yaml", &shop)], &[("apps/b.yaml", &copy)]);
+        assert_eq!(severities(&report, "renders Deployment/shop/web too"), vec!["warning"; count], "{report}");
+    }
+}

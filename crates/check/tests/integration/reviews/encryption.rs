@@ -92,3 +92,14 @@ fn only_a_known_certificate_or_key_can_be_malformed() {
         assert_eq!(problems(CONFIG_MAP, &new.replace("encrypted_regex", "other"), "PEM"), expected, "{new}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_ciphertext_cannot_be_copied_to_another_field_of_a_new_object() {
+    let old = secret("stringData", &format!("a: {}", encrypted(8, "str")));
+    let copy = old.replace("name: ", "name: other-");
+    for (copy, is_broken) in [(copy.replace("{a: ", "{b: "), true), (copy, false)] {
+        let report = review(&[("flux.yaml", FLUX), ("apps/a.yaml", &old)], &[("apps/b.yaml", &copy)]);
+        expect(&report, "has the ciphertext of stringData.a", is_broken);
+    }
+}
