@@ -1044,7 +1044,9 @@ def test_a_webhook_that_ignores_failures_must_answer(work: Path) -> None:
     # The handler fails for as long as this file is missing.
     expect(explore(work, 2, *arguments, LABEL_FILE=f"{work}/label").stderr, "a call of the webhook a.example.com has failed")
     (work / "label").write_text("webhook")
-    explore(work, 0, *arguments, LABEL_FILE=f"{work}/label")
+    assert "never called" not in explore(work, 0, *arguments, LABEL_FILE=f"{work}/label").stderr
+    optional_webhook(work, rule | {"resources": ["database"]})
+    expect(explore(work, 0, *arguments, LABEL_FILE=f"{work}/label").stderr, "the webhook a.example.com was never called")
 
 
 def test_a_webhook_that_ignores_failures_must_answer_each_operation(work: Path) -> None:
@@ -1096,12 +1098,13 @@ def test_a_migration_has_to_run_after_an_upgrade(work: Path) -> None:
         expect(explore(work, 2, f"--replay={work}/replay", f"--operator=./credentials.py schema-2 {bug}").stderr, cause, "Job default/db-2")
 
 
-def test_a_child_may_follow_the_default_of_an_earlier_version(work: Path) -> None:
+def test_a_child_that_may_follow_the_default_of_an_earlier_version_is_no_result(work: Path) -> None:
     replay = {"stanchionReplay": 2, "scenario": {"operator": "./settings.py defaults copies-tier", "steps": ["small.yaml"]}}
     replay |= {"checks": {"upgradeFrom": "./settings.py defaults copies-tier basic-tier"}, "perturbation": {"step": 1, "fault": {"type": "upgrade"}}}
     (work / "replay").write_text(json.dumps(replay))
-    output = explore(work, 0, f"--replay={work}/replay", with_field(work, "tier: {type: string}")).stdout
-    expect(output, 'may be intended: ConfigMap default/db has data.tier: "basic" instead of "size-1"')
+    arguments = [f"--replay={work}/replay", with_field(work, "tier: {type: string}")]
+    expect(explore(work, 2, *arguments).stderr, 'ConfigMap default/db has data.tier: "basic" instead of "size-1"', "--accept unverified")
+    explore(work, 0, *arguments, "--accept=unverified")
 
 
 def test_the_checkout_of_an_earlier_version_is_built_like_the_project(work: Path) -> None:

@@ -12,7 +12,7 @@ use cel::value::Value as Cel;
 use cel_object::dynamic;
 use confidential::Redactor;
 use object::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -75,13 +75,24 @@ pub(crate) struct Monitor {
     objects: BTreeMap<Key, Value>,
     /// Whether commits are checked. Those of the setup are not.
     pub is_active: bool,
+    /// The object that a fault is about to delete.
+    pub victim: Option<String>,
+    /// The positions of the invariants that this deletion has violated, and that have not held since.
+    excused: BTreeSet<usize>,
     /// The first violation.
     pub violation: Option<Symptom>,
 }
 
 impl Monitor {
     pub fn new(invariants: Arc<[Invariant]>) -> Monitor {
-        Monitor { invariants, objects: BTreeMap::new(), is_active: false, violation: None }
+        Monitor {
+            invariants,
+            objects: BTreeMap::new(),
+            is_active: false,
+            victim: None,
+            excused: BTreeSet::new(),
+            violation: None,
+        }
     }
 
     /// Returns whether the built-in controllers have yet to create the default objects of a namespace. Those belong to the setup.
@@ -122,10 +133,20 @@ impl Monitor {
             ("operation", Cel::borrowed(operation)),
         ];
         let kind = object.str_at(&["kind"]).unwrap_or_default();
-        for invariant in self.invariants.iter().filter(|it| it.kind.iter().all(|own| own.eq_ignore_ascii_case(kind))) {
+        let is_fault = self.victim.take_if(|victim| new.is_none() && victim == name).is_some();
+        let applies =
+            |(_, invariant): &(usize, &Invariant)| invariant.kind.iter().all(|own| own.eq_ignore_ascii_case(kind));
+        for (position, invariant) in self.invariants.iter().enumerate().filter(applies) {
             invariant.is_evaluated.store(true, Ordering::Relaxed);
             let error = match invariant.program.eval(&variables, Limits::cost(MAX_COST)).result {
-                Ok(Cel::Bool(true)) => continue,
+                Ok(Cel::Bool(true)) => {
+                    self.excused.remove(&position);
+                    continue;
+                }
+                Ok(Cel::Bool(false)) if is_fault || self.excused.contains(&position) => {
+                    self.excused.insert(position);
+                    continue;
+                }
                 Ok(Cel::Bool(false)) => {
                     self.violation = Some(Symptom::violation(&invariant.text, format!("{noun} of {name}")));
                     return;
@@ -152,6 +173,18 @@ mod tests {
             monitor.commit(&Key::from("/a"), "Db a", versions, &Redactor::default());
         }
         monitor.violation.map(|it| it.to_string()).or(invariants[0].problem()).unwrap_or_default()
+    }
+
+    #[test]
+    fn the_deletion_by_a_fault_is_excused_until_the_invariant_holds_again() {
+        let mut monitor = Monitor::new(Arc::new([Invariant::compile("objects.exists(o, o.kind == 'Db')").unwrap()]));
+        (monitor.is_active, monitor.victim) = (true, Some("a".to_owned()));
+        let [db, other] = [&br#"{"kind": "Db"}"#[..], br#"{"kind": "Other"}"#].map(Some);
+        for (name, versions) in [("a", [db, None]), ("b", [None, other]), ("a", [None, db]), ("a", [db, None])] {
+            assert_eq!(monitor.violation, None);
+            monitor.commit(&Key::from(name), name, versions, &Redactor::default());
+        }
+        assert!(monitor.violation.is_some());
     }
 
     #[test]

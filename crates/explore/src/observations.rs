@@ -6,7 +6,7 @@ use crate::recording::Recording;
 use crate::rig::LostField;
 use crate::scenario::{Action, Sequence};
 use crate::state::Symptom;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Each observation has the simplest steps that have shown it.
 #[derive(Default)]
@@ -19,6 +19,8 @@ pub(crate) struct Observations {
     pub failures: BTreeMap<String, String>,
     /// The kinds of the derived objects that the operator creates or changes.
     pub uncompared: BTreeMap<String, String>,
+    /// The admission webhooks that were called, once a run has been completed.
+    pub called_webhooks: Option<BTreeSet<String>>,
     /// The webhooks that may change derived Pods.
     pub pod_webhooks: BTreeMap<String, String>,
 }

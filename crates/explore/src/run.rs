@@ -229,6 +229,7 @@ impl Runner<'_> {
                 let calls = Calls::read(client, endpoint).await.map_err(Error::Rig)?;
                 unserved_webhooks = endpoint.unserved(&calls, &run.webhook_calls, client).await.map_err(Error::Rig)?;
                 pod_webhook = endpoint.called_pod_webhook(&calls);
+                self.observations.lock().called_webhooks.get_or_insert_default().extend(calls.names());
             }
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
@@ -497,6 +498,7 @@ impl Run<'_> {
                     self.restart_at_rest().await?;
                 }
                 self.remark("the user deletes a child");
+                interceptor.state().journal.monitor.victim = Some(child.to_string());
                 if !rig::delete(&self.cluster.client, group, kind, &child.path()).await {
                     return Err(Stop::Inapplicable);
                 }

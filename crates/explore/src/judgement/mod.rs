@@ -424,21 +424,17 @@ mod tests {
     }
 
     #[test]
-    fn a_child_may_follow_a_default_that_the_earlier_version_has_stored() {
+    fn a_default_that_the_earlier_version_has_stored_leaves_its_children_in_doubt() {
         let manifest = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a}, spec: {size: 2}}");
         let actions = &[Action::new(Step::Apply("a".into()), vec![manifest])];
         // Each pair has the value of the new version alone, and that of the upgraded cluster.
         for (default, child, is_later, expected) in [
-            (["tag=v2", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], false, (0, 0)),
-            (["tag=v2", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], true, (0, 0)),
-            (["none=null", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], false, (0, 0)),
-            (["n=3", "n=1"], ["ConfigMap:data.file=n:3\nm:3", "ConfigMap:data.file=n:1\nm:3"], false, (0, 0)),
-            (["n=3", "n=1"], ["ConfigMap:data.file=n:3;m:3", "ConfigMap:data.file=n:1;m:4"], false, (0, 1)),
+            (["tag=v2", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], false, (0, 1)),
+            (["tag=v2", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], true, (0, 1)),
+            (["none=null", "tag=v1"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:v1"], false, (0, 1)),
+            (["tls=true", "tls=false"], ["Pod:spec.runAsNonRoot=true", "Pod:spec.runAsNonRoot=false"], false, (0, 1)),
             (["n=3", "n=1"], ["Deployment:status.readyReplicas=3", "Deployment:status.readyReplicas=1"], false, (0, 1)),
-            (["repo=a/b/db", "repo=c/db"], ["Pod:spec.image=a/b/db:1", "Pod:spec.image=c/db:1"], false, (0, 0)),
-            (["repo=a/b/db", "repo=c/db"], ["Pod:spec.image=a/b/db:2", "Pod:spec.image=c/db:1"], false, (0, 1)),
             (["n=3", "n=1"], ["Service:spec.port=80", ""], false, (0, 1)),
-            (["n=3", "n=1"], ["Service:spec.port=80", "Service:spec.port=81"], true, (1, 0)),
             (["n=3", "n=1"], ["Cache:status.phase=Ready", "Cache:status.phase=Failed"], false, (1, 0)),
             (["n=3", "n=3"], ["Deployment:spec.replicas=3", "Deployment:spec.replicas=1"], false, (1, 0)),
             (["tag=v2", "none=null"], ["Deployment:spec.image=db:v2", "Deployment:spec.image=db:"], false, (1, 0)),

@@ -6,13 +6,11 @@ use crate::perturbation::Fault;
 use crate::recording::Recording;
 use crate::state::{Baseline, Checkpoint, Id, Object, Symptom};
 use crate::{differences, inputs, reference};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A transition that upgrades the operator, or one of the steps after it.
 pub(super) struct Upgrade<'a> {
     transition: &'a Transition<'a>,
-    differences: &'a [Symptom],
     /// The differences in which a custom resource keeps the defaults of the earlier version.
     defaults: Vec<&'a Symptom>,
 }
@@ -32,7 +30,7 @@ impl<'a> Upgrade<'a> {
         let is_kept =
             |it: &&Symptom| keeps_earlier_default(transition, it) && transition.may_follow_from(&Fault::Upgrade {}, it);
         let defaults = differences.iter().filter(is_kept).collect();
-        Upgrade { transition, differences, defaults }
+        Upgrade { transition, defaults }
     }
 
     /// Returns the significance of a difference. The first rule that applies decides.
@@ -42,37 +40,25 @@ impl<'a> Upgrade<'a> {
             _ if self.transition.losses().includes(difference) => Weight::Harm,
             _ if self.defaults.contains(&difference) => Weight::Hint,
             _ if is_setback(difference, Some(self.transition.after)) => Weight::Harm,
-            _ if self.follows_default(difference) => Weight::Hint,
-            _ if !self.transition.may_follow_from(&Fault::Upgrade {}, difference) => Weight::Harm,
             // One state lacks the Jobs that were deleted before it, so `job_differences` compares the whole run.
-            _ if object.builtin_kind() == "Job" => Weight::Expected,
-            // The references have another input, from which the operator may derive anything, such as a checksum.
-            _ if !difference.is_grave() && self.stored_defaults(object).next().is_some() => Weight::Doubt,
+            _ if object.builtin_kind() == "Job" && self.transition.may_follow_from(&Fault::Upgrade {}, difference) => {
+                Weight::Expected
+            }
+            // The references have another input, from which the operator may derive anything. Equal values prove no link.
+            _ if !difference.is_grave() && self.has_stored_default(object) => Weight::Doubt,
             _ => Weight::Harm,
         }
     }
 
-    /// Returns the defaults that the earlier version has stored in the custom resource of an object. The new version has
-    /// to cope with the absence of a default that it has added itself.
-    fn stored_defaults(&self, object: &Id) -> impl Iterator<Item = &Symptom> {
-        let is_stored = |default: &&Symptom| matches!(default, Symptom::Field { actual: Some(_), .. });
-        let concerns = move |resource: &Id| differences::may_concern(self.transition.after, object, resource);
-        self.defaults.iter().copied().filter(is_stored).filter(move |default| default.object().is_some_and(concerns))
-    }
-
-    /// Returns whether a field differs only by having stored defaults in the place of the new ones.
-    fn follows_default(&self, difference: &Symptom) -> bool {
-        let Some(object) = difference.object() else { return false };
-        let defaults = BTreeSet::from_iter(self.stored_defaults(object).flat_map(substitutions));
-        // The new version may apply its default without storing it.
-        let is_default = |&(old, new): &(&str, _)| defaults.contains(&(old, new)) || defaults.contains(&(old, None));
-        let follows = |difference| {
-            let words = substitutions(difference);
-            !words.is_empty() && words.iter().all(is_default)
-        };
-        // A number in a status can be the same by chance, so the object has to follow elsewhere too.
-        let mut settings = self.differences.iter().filter(|it| it.object() == Some(object) && !it.is_in_status());
-        follows(difference) && settings.any(follows)
+    /// Returns whether the earlier version has stored a default in the custom resource of an object. The new version has to
+    /// cope with the absence of a default that it has added itself.
+    fn has_stored_default(&self, object: &Id) -> bool {
+        self.defaults.iter().any(|default| match default {
+            Symptom::Field { object: resource, actual: Some(_), .. } => {
+                differences::may_concern(self.transition.after, object, resource)
+            }
+            _ => false,
+        })
     }
 }
 
@@ -87,39 +73,6 @@ fn keeps_earlier_default(transition: &Transition<'_>, difference: &Symptom) -> b
     object.builtin_kind().is_empty()
         && old == new
         && differences::is_default(difference, &inputs::fresh(transition.actions))
-}
-
-/// Returns each word of a field that differs, with the expected one. If their numbers differ, the whole change is one.
-fn substitutions(difference: &Symptom) -> Vec<(&str, Option<&str>)> {
-    fn words(json: &str) -> Vec<&str> {
-        json.split("\\n").flat_map(|line| line.split(|it: char| !it.is_alphanumeric())).collect()
-    }
-    let Symptom::Field { actual: Some(actual), expected, .. } = difference else { return Vec::new() };
-    let actual = actual.trim_matches('"');
-    match expected.as_deref().map(|it| it.trim_matches('"')) {
-        None => {
-            words(actual).into_iter().filter(|it| !it.is_empty()).chain([actual]).map(|word| (word, None)).collect()
-        }
-        Some(expected) if words(actual).len() != words(expected).len() => {
-            let (old, new) = without_common_ends(actual, expected);
-            vec![(old, Some(new))]
-        }
-        Some(expected) => {
-            let pairs = words(actual).into_iter().zip(words(expected));
-            pairs.filter(|(old, new)| old != new).map(|(old, new)| (old, Some(new))).collect()
-        }
-    }
-}
-
-/// Returns two texts without the characters with which both start and end.
-fn without_common_ends<'a>(first: &'a str, second: &'a str) -> (&'a str, &'a str) {
-    fn length(pairs: impl Iterator<Item = (char, char)>) -> usize {
-        pairs.take_while(|(a, b)| a == b).map(|(common, _)| common.len_utf8()).sum()
-    }
-    let start = length(first.chars().zip(second.chars()));
-    let (first, second) = (&first[start..], &second[start..]);
-    let end = length(first.chars().rev().zip(second.chars().rev()));
-    (&first[..first.len() - end], &second[..second.len() - end])
 }
 
 /// Compares the Jobs of a run that was upgraded after `step` with those of the references. Deleted ones count too.

@@ -101,7 +101,8 @@ fn lost_paths(path: &str, written: &Value, read: &Value) -> Vec<String> {
         Value::Array(list) if list.is_empty() => items(read).is_empty(),
         // Another version may have a map in the place of a list, and then does not keep the order.
         Value::Array(list) => {
-            list.iter().all(|item| items(read).iter().any(|other| lost_paths(path, item, other).is_empty()))
+            list.len() <= items(read).len()
+                && list.iter().all(|item| items(read).iter().any(|other| lost_paths(path, item, other).is_empty()))
         }
         _ => written.is_null() || is_same_scalar(written, read),
     };
@@ -137,6 +138,7 @@ mod tests {
             (json!({"a": {"b": 1, "c": "x"}}), json!({}), "spec.a"),
             (json!({"a": 3, "b": false}), json!({"a": 1, "b": true}), "spec.a spec.b"),
             (json!({"a": [{"b": 1, "c": 2}]}), json!({"a": [{"b": 1}]}), "spec.a"),
+            (json!({"a": ["-v", "x", "-v"]}), json!({"a": ["-v", "x"]}), "spec.a"),
             (json!({"a": [1, 2]}), json!({"a": [2, 3, 1], "b": "default"}), ""),
             (json!({"a": false, "b": 0, "c": "", "d": {"e": []}}), json!({}), ""),
             (json!({"a": "", "b": null, "c": []}), json!({"a": "default", "b": 1, "c": [1]}), "spec.a spec.c"),

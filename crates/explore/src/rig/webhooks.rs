@@ -23,6 +23,8 @@ const CERTIFICATES: &str = "k8s-webhook-server/serving-certs";
 /// A serving certificate for the Services that the webhooks of a setup name.
 pub(crate) struct Certificate {
     services: Vec<Route>,
+    /// The names of the admission webhooks that name them.
+    pub webhooks: BTreeSet<String>,
     /// The names of the mutating webhooks among them that Pods can reach.
     pod_webhooks: BTreeSet<String>,
     /// The path of each served version of the resources that they convert.
@@ -98,6 +100,11 @@ impl Calls {
         calls
     }
 
+    /// Returns the webhooks that the server has called.
+    pub fn names(&self) -> impl Iterator<Item = String> {
+        self.counts.keys().cloned()
+    }
+
     /// Returns a webhook that has failed since `earlier`. If the operator was still starting then, every call must have.
     fn failing(&self, earlier: &Calls) -> Option<&str> {
         let has_failed = |(name, [all, failed]): &(&String, &[u64; 2])| {
@@ -127,8 +134,16 @@ impl Certificate {
         let certificate = rcgen::CertificateParams::new(names.collect::<Vec<_>>())?.self_signed(&key)?;
         let manifests = || setup.iter().flat_map(|action| &action.manifests);
         let pod_webhooks = manifests().flat_map(pod_webhooks).collect();
+        let webhooks = manifests().flat_map(routed_webhooks).map(|webhook| text(&webhook["name"]).to_owned()).collect();
         let converted = manifests().flat_map(converted_paths).collect();
-        Ok(Certificate { services, pod_webhooks, converted, pem: certificate.pem(), key: key.serialize_pem() })
+        Ok(Certificate {
+            services,
+            webhooks,
+            pod_webhooks,
+            converted,
+            pem: certificate.pem(),
+            key: key.serialize_pem(),
+        })
     }
 
     /// Returns whether any webhook names a Service.
@@ -210,9 +225,15 @@ fn pod_webhooks(manifest: &Manifest) -> Vec<String> {
     let has = |rule: &Json, key: &str, wanted: &[&str]| items(&rule[key]).iter().any(|it| wanted.contains(&text(it)));
     let has_pods = |rule: &Json| has(rule, "apiGroups", &["", "*"]) && has(rule, "resources", &["pods", "*", "*/*"]);
     let is_mutating = manifest.id.builtin_kind() == "MutatingWebhookConfiguration";
-    let configuration = if is_mutating { to_json(&manifest.object) } else { Json::Null };
-    let routed = items(&configuration["webhooks"]).iter().filter(|it| it["clientConfig"]["service"].is_object());
-    routed.filter(|it| items(&it["rules"]).iter().any(has_pods)).map(|it| text(&it["name"]).to_owned()).collect()
+    let mutating = routed_webhooks(manifest).into_iter().filter(|_| is_mutating);
+    mutating.filter(|it| items(&it["rules"]).iter().any(has_pods)).map(|it| text(&it["name"]).to_owned()).collect()
+}
+
+/// Returns the admission webhooks in a manifest that name a Service.
+fn routed_webhooks(manifest: &Manifest) -> Vec<Json> {
+    let is_configuration = manifest.id.builtin_kind().ends_with("WebhookConfiguration");
+    let configuration = if is_configuration { to_json(&manifest.object) } else { Json::Null };
+    items(&configuration["webhooks"]).iter().filter(|it| it["clientConfig"]["service"].is_object()).cloned().collect()
 }
 
 /// Returns the paths of the served versions of a CRD, if its conversion webhook names a Service.

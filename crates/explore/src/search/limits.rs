@@ -264,6 +264,14 @@ impl Search<'_> {
         for (cause, steps) in &observations.unserved {
             self.doubt(Some(Limit::MissingWork), format!("in `{steps}`, {cause}"));
         }
+        if let Some((certificate, called)) = self.runner.certificate.as_ref().zip(observations.called_webhooks.as_ref())
+        {
+            for name in certificate.webhooks.difference(called) {
+                self.warn(format!(
+                    "the webhook {name} was never called; check its rules, or add a step that matches them"
+                ));
+            }
+        }
         // The flags of 0.4.0 have only a warning about a derived step that is rejected.
         for (error, steps) in observations.failures.iter().filter(|_| rules.strictness == Strictness::Strict) {
             let message = format!("a webhook fails on `{steps}`: {error}; support that step, or reject it on purpose");

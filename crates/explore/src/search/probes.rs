@@ -87,7 +87,7 @@ impl Prober<'_> {
         let first = reference.sequence.actions.len() + 1;
         let sequence = Sequence::new([&reference.sequence.actions[..], &steps].concat(), first);
         let runs = self.search.record(&sequence, Some(reference))?;
-        if let Some(obstacle) = obstacle(&runs, first).filter(|it| !self.is_fault(it, &sequence, &runs[0])) {
+        if let Some((_, obstacle)) = obstacle(&runs, first).filter(|(run, it)| !self.is_fault(it, &sequence, run)) {
             self.note_unusable(&steps, obstacle);
             if obstacle.invariant().is_some() && self.search.checks.oracles.contains(&Oracle::History) {
                 let message = format!("the history of `{sequence}` was not checked: {obstacle}");
@@ -157,13 +157,15 @@ impl Prober<'_> {
     }
 }
 
-/// Returns the rule, the invariant or the finalizer that has stopped every run in the probe that starts at a step.
-fn obstacle(runs: &[Recording], first: usize) -> Option<&Symptom> {
+/// Returns what has stopped the probe that starts at a step, with its run: an invariant in any run, because the order of the
+/// garbage collector varies, or else a rule or a finalizer in all of them.
+fn obstacle(runs: &[Recording], first: usize) -> Option<(&Recording, &Symptom)> {
     let obstacles = runs.iter().map(|run| {
         let worst = run.symptoms.first().filter(|_| run.last_step >= first);
-        worst.filter(|symptom| matches!(symptom, Symptom::StepFailed { .. } | Symptom::Stuck { .. }))
+        Some(run).zip(worst.filter(|symptom| matches!(symptom, Symptom::StepFailed { .. } | Symptom::Stuck { .. })))
     });
-    obstacles.reduce(Option::and)?
+    let violation = obstacles.clone().flatten().find(|(_, symptom)| symptom.invariant().is_some());
+    violation.or_else(|| obstacles.reduce(Option::and)?)
 }
 
 /// Returns whether a finalizer may wait for a custom resource that the steps have not deleted, or obey a protection.
