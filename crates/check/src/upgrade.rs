@@ -45,7 +45,10 @@ pub(crate) fn bind_claim(sandbox: &Sandbox, old: &Value, new: &Value, needs_volu
         let spec = map! { "volumeName" => given(new, &["spec", "volumeName"]).unwrap_or("assumed") };
         sandbox.patch(&resource, &map! { "metadata" => metadata.clone(), "spec" => spec }.into(), Mode::Store);
     }
-    let status = map! { "phase" => "Bound", "capacity" => old.at(&["spec", "resources", "requests"]).cloned() };
+    let mut status = map! { "phase" => "Bound", "capacity" => old.at(&["spec", "resources", "requests"]).cloned() };
+    if let Some(class) = given(old, &["spec", "volumeAttributesClassName"]) {
+        status.insert("currentVolumeAttributesClassName", class);
+    }
     sandbox.patch_status(&resource, &map! { "metadata" => metadata, "status" => status }.into());
 }
 

@@ -11,7 +11,7 @@ use crate::finding::{Diagnostic, Severity};
 use crate::input::{HelmOutput, Manifest, is_crd, is_namespaced, type_of};
 use crate::inventory::phase::Phase;
 use crate::inventory::servers::defined_type;
-use crate::inventory::{Conversion, Deployer, Entry, Extent, Operation, Site, Tool, Update, has_protection};
+use crate::inventory::{Conversion, Deployer, Entry, Extent, Operation, Removal, Site, Tool, Update, has_protection};
 use crate::platform;
 use crate::proof::Doubt;
 use crate::settings::Settings;
@@ -173,7 +173,9 @@ impl<'a> Comparison<'a, '_> {
                 let doubt =
                     review.doubt_about_update(position).filter(|_| is_forced && old.get("spec") != new.get("spec"));
                 let cause = doubt.map(|doubt| format!("{doubt}, and a rejected update recreates it"));
-                let loss = cause.and_then(|cause| review.loss_of_deletion(before, &cause));
+                let loss = cause.and_then(|cause| {
+                    review.loss_of_deletion(before, &cause).or_else(|| review.loss_of_cascade(before, &cause))
+                });
                 let is_validated = position < review.updates.len();
                 let loss = loss.or(side_effect).or_else(|| review.loss_of_update(before, entry, is_validated));
                 self.record(entry, site, Action::Change, fields, loss);
@@ -482,6 +484,29 @@ impl<'a> Review<'a> {
         self.renderings.before(old).map_or(Some(Loss::Unknown), |preview| rendered::of_deletion(&preview, cause))
     }
 
+    /// Returns the loss among the objects that an entry deploys, if it were deleted. A certain deletion lists those itself.
+    fn loss_of_cascade(&self, old: &Entry, cause: &str) -> Option<Loss> {
+        let name = old.manifest.qualified_name();
+        let is_declared =
+            |it: &Deployer| it.name == name && it.parent.as_deref().is_some_and(|it| key(it) == key(old.deployer));
+        let is_deleted = |deployer: &Deployer| {
+            let mut cascading = deployer.lineage().take_while(|it| it.deletes(&Value::Null, Removal::Cascade));
+            cascading.any(is_declared)
+        };
+        let objects = self.old.entries.iter().filter(|it| is_deleted(it.deployer));
+        let objects = objects.filter(|it| it.deployer.deletes(&it.manifest.value, Removal::Cascade));
+        let mut is_unknown = self.old.deployers.iter().any(|it| it.is_incomplete() && is_deleted(it));
+        for entry in objects {
+            match self.loss_of_deletion(entry, cause) {
+                Some(Loss::Data(_)) => {
+                    return Some(Loss::Data(format!("{cause}, together with {}", entry.manifest.qualified_name())));
+                }
+                loss => is_unknown |= loss.is_some(),
+            }
+        }
+        is_unknown.then_some(Loss::Unknown)
+    }
+
     /// Returns the loss from an update that the server accepts. The validation reports the breaking changes of a CRD itself.
     fn loss_of_update(&self, before: &Entry, after: &Entry, is_validated: bool) -> Option<Loss> {
         let (old, new) = (&before.manifest.value, &after.manifest.value);
@@ -505,8 +530,7 @@ impl<'a> Review<'a> {
     /// Returns why the cluster may reject the update of a current entry although no rejection was seen here.
     fn doubt_about_update(&self, position: usize) -> Option<&'static str> {
         let object = &self.new.entries[position].manifest.value;
-        if is_namespaced(object).is_none() && !platform::is_application(object) {
-            // The manager's own admission has validated an Application.
+        if loss::has_unknown_controller(object) {
             return Some("its operator may have a webhook");
         }
         (self.updates.get(position) != Some(&UpdateResult::Validated)).then_some("its update is not validated")

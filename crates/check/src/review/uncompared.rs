@@ -12,7 +12,7 @@ use crate::inventory::pairing::Revision;
 use crate::inventory::{Deployer, Entry, Extent, Interim, Opaque, Operation, Removal, Site, Tool, Update, identity};
 use crate::proof::Doubt;
 use crate::references;
-use crate::repository::fields::{list, spec_of, text};
+use crate::repository::fields::{is_true, list, spec_of, text};
 use crate::repository::understood;
 use crate::unknown::has_placeholder;
 use object::Value;
@@ -169,6 +169,12 @@ fn of_previous<'a>(
     let may_be_enabled = !old.prunes() || old.is_assumed_to_prune() && !new.is_assumed_to_prune();
     if new.tool.of_cluster() == Some(Tool::Argo) && new.prunes() && may_be_enabled {
         let reason = "the change enables pruning, and the objects that earlier revisions have left may hold data";
+        return Some((Severity::Warning, reason.to_owned()));
+    }
+    let forces = |deployer: &Deployer| deployer.tool == Tool::Flux && is_true(&deployer.object, &["spec", "force"]);
+    let is_at_stake = |it: &Entry| key(it.deployer) == key(old) && loss::is_at_stake(&it.manifest.value);
+    if !forces(old) && forces(new) && review.old.entries.iter().any(is_at_stake) {
+        let reason = "the change enables force, which recreates any data whose earlier update the cluster has rejected";
         return Some((Severity::Warning, reason.to_owned()));
     }
     let stops = |removal| old.deletes(&Value::Null, removal) && !new.deletes(&Value::Null, removal);

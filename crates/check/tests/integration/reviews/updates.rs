@@ -458,3 +458,28 @@ fn a_stand_in_proves_no_error() {
         expect(&report, r#""severity":"error""#, false);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_forced_edit_of_a_deployer_without_a_schema_may_delete_its_data() {
+    let edited = format!("{RELEASE}  driftDetection: {{mode: enable}}");
+    for (setting, template, is_lost) in
+        [("  force: true", CLAIM, true), ("  force: true", CONFIG_MAP, false), ("", CLAIM, false)]
+    {
+        let files =
+            [("flux.yaml", &*format!("{FLUX}{setting}")), CHART, (TEMPLATE, template), ("apps/a.yaml", RELEASE)];
+        let report = review(&files, &[("apps/a.yaml", &edited)]);
+        expect(&report, "a rejected update recreates it, together with PersistentVolumeClaim/shop/data", is_lost);
+        expect(&report, r#""severity":"warning""#, is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn enabling_force_may_recreate_data_that_the_cluster_has_not_updated() {
+    for (object, is_unknown) in [(CLAIM, true), (CONFIG_MAP, false)] {
+        let report =
+            review(&[("flux.yaml", FLUX), ("apps/a.yaml", object)], &[("flux.yaml", &format!("{FLUX}  force: true"))]);
+        expect(&report, "the change enables force", is_unknown);
+    }
+}

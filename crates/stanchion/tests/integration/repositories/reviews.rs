@@ -169,6 +169,18 @@ fn a_guess_about_the_cluster_proves_an_error_only_in_a_changed_object() {
 
 #[test]
 #[ignore = "needs git"]
+fn a_bound_claim_cannot_lose_its_class_of_attributes() {
+    let with = |class: &str| claim("1Gi").replace("spec: {", &format!("spec: {{volumeAttributesClassName: {class}, "));
+    let repository = Repository::new(&[("a.yaml", &with("gold"))]);
+    repository.commit();
+    for (edited, expected) in [(with("silver"), &[][..]), (claim("1Gi"), &["update to nil is forbidden"])] {
+        repository.write("a.yaml", &edited);
+        repository.reports("--base HEAD --kubernetes-version 1.34 .", expected);
+    }
+}
+
+#[test]
+#[ignore = "needs git"]
 fn an_application_set_deletes_what_it_no_longer_generates() {
     let set = |cluster: &str| {
         let template =
