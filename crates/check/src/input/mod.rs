@@ -59,6 +59,8 @@ pub struct Manifest {
     pub(crate) is_chart_crd: bool,
     /// Whether the next revision of its Helm release has no object of its name.
     pub(crate) ends_with_revision: bool,
+    /// Whether the next upgrade or sync renders no object of its name, for any reason. It is set only for a review.
+    pub(crate) is_transient: bool,
     /// Its content in another revision of that release, if it differs. It is set only for a review.
     pub(crate) other_revision: Option<Arc<Value>>,
     /// Whether it is a Secret or a ConfigMap whose chart generates other values in each rendering. It is set only for a review.
@@ -184,6 +186,7 @@ impl Manifest {
             is_of_release: false,
             is_chart_crd: false,
             ends_with_revision: false,
+            is_transient: false,
             other_revision: None,
             has_generated_data: false,
             regenerated: Vec::new(),

@@ -61,8 +61,9 @@ impl Entry<'_> {
             return Some(Hazard::Deletion(cause));
         }
         let is_hook = deployer.runs_as_hook(object);
-        if manifest.ends_with_revision && !is_hook && deployer.deletes(object, Removal::Prune) {
-            return Some(Hazard::Deletion("the next revision of its release has no object of this name"));
+        let ends = manifest.ends_with_revision || manifest.is_transient && deployer.tracks(manifest);
+        if ends && !is_hook && deployer.deletes(object, Removal::Prune) {
+            return Some(Hazard::Deletion("the next rendering of its chart has no object of this name"));
         }
         if self.is_rendered_by_each_sync() && self.replaces_passwords_of(self) {
             return Some(Hazard::Regeneration);

@@ -4,8 +4,8 @@
 use super::actions::{calls, replace_calls};
 use super::capabilities;
 use super::contents::{File, is_template};
-use crate::input::{Manifest, type_of};
-use crate::repository::fields::{add_metadata, entries, given};
+use crate::input::{Manifest, is_namespaced, type_of};
+use crate::repository::fields::{add_metadata, entries, given, text};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use object::{Map, Value, json, map};
 use std::collections::BTreeSet;
@@ -53,13 +53,28 @@ impl Reads {
     }
 }
 
-/// Makes `lookup` return the Secrets and the ConfigMaps that a release has installed. A request for anything else fails the
-/// rendering, because only the cluster has that object, or the fields that controllers add to it.
-pub(super) fn simulate(files: &mut Vec<File>, installed: &[Manifest], release: &str, default_namespace: &str) {
+/// The objects that a simulated `lookup` returns, among those that a release has installed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answers {
+    /// Its Secrets and ConfigMaps. A request for anything else fails the rendering, because only the cluster has that object,
+    /// or the fields that controllers add to it.
+    Exact,
+    /// All of them, and nothing else exists. This shows only which objects a chart omits once it finds them.
+    Guessed,
+}
+
+/// Makes `lookup` return the objects that a release has installed.
+pub(super) fn simulate(
+    files: &mut Vec<File>,
+    installed: &[Manifest],
+    answers: Answers,
+    release: &str,
+    default_namespace: &str,
+) {
     let mut responses = Map::new();
     for object in installed.iter().map(|manifest| &manifest.value) {
-        let ("", "v1", kind @ ("ConfigMap" | "Secret")) = type_of(object) else { continue };
-        if object.annotation("helm.sh/hook").is_some() {
+        let is_exact = matches!(type_of(object), ("", "v1", "ConfigMap" | "Secret"));
+        if !is_exact && answers == Answers::Exact || object.annotation("helm.sh/hook").is_some() {
             continue;
         }
         let namespace = given(object, &["metadata", "namespace"]).unwrap_or(default_namespace);
@@ -68,7 +83,10 @@ pub(super) fn simulate(files: &mut Vec<File>, installed: &[Manifest], release: &
         let marks = map! { "annotations" => owner, "labels" => map! { "app.kubernetes.io/managed-by" => "Helm" } };
         let mut live = stored(object);
         add_metadata(Some(&marks.into()), &mut live);
-        responses.insert(format!("v1/{kind}/{namespace}/{}", object.name()), json::to_string(&live));
+        // A chart passes no namespace for a cluster-scoped object.
+        let namespace = if is_namespaced(object) == Some(false) { "" } else { namespace };
+        let [version, kind] = ["apiVersion", "kind"].map(|key| text(object, &[key]));
+        responses.insert(format!("{version}/{kind}/{namespace}/{}", object.name()), json::to_string(&live));
     }
     for (_, content) in files.iter_mut().filter(|(name, _)| is_template(name)) {
         let Ok(text) = str::from_utf8(content) else { continue };
@@ -77,7 +95,8 @@ pub(super) fn simulate(files: &mut Vec<File>, installed: &[Manifest], release: &
                 .into();
     }
     let responses = BASE64_STANDARD.encode(json::to_vec(&responses.into()));
-    let body = format!("get (b64dec `{responses}` | fromJson) (join `/` .) | required `the object is unknown`");
+    let absence = if answers == Answers::Exact { "required `the object is unknown`" } else { "default `{}`" };
+    let body = format!("get (b64dec `{responses}` | fromJson) (join `/` .) | {absence}");
     let helper = format!("{{{{ define `{HELPER}` }}}}{{{{ {body} }}}}{{{{ end }}}}");
     files.push(("templates/_stanchion.tpl".to_owned(), helper.into()));
 }

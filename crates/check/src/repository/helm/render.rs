@@ -1,6 +1,7 @@
 //! Runs `helm template` for a release.
 
 use super::flow::ClusterFact;
+use super::lookup::Answers;
 use super::revision::Clock;
 use super::stage::{self, Stager};
 use super::{
@@ -78,9 +79,10 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         let is_random = !build.random_inputs.is_empty();
         let flags = repeated(release, 1);
         let later = Rendering { clock: Some(Clock::Later), ..Rendering::new(context, release, version, &flags) };
-        let again = (is_random && build.manifests.iter().any(|manifest| !passwords(manifest).is_empty()))
+        let again = (is_random && build.manifests.iter().any(|it| !passwords(it).is_empty() || is_at_stake(&it.value)))
             .then(|| variant(later, "again", Opaque::Upgrade, &mut build));
         let installed = again.flatten().map_or_else(|| build.manifests.clone(), |again| again.manifests);
+        mark_transient(&mut build.manifests, &installed);
         let reads_cluster = build.unevaluated.iter().any(|(kind, _)| *kind == Opaque::Lookup);
         // Another installation finds the Secrets that the first one has left.
         let reinstallation =
@@ -110,6 +112,14 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
         {
             for manifest in upgraded.manifests.iter_mut().filter(|_| is_random && is_exact) {
                 manifest.regenerated = other_values(manifest, &installed);
+            }
+            mark_transient(&mut build.manifests, &upgraded.manifests);
+            if !is_exact && build.manifests.iter().any(|it| is_at_stake(&it.value) || it.has_generated_data) {
+                let guess = Rendering { lookup: Answers::Guessed, ..upgrade(revision::UPGRADE, Some(&installed[..])) };
+                if let Ok(next) = guess.locate() {
+                    mark_transient(&mut build.manifests, &next.manifests);
+                    mark_transient(&mut upgraded.manifests, &next.manifests);
+                }
             }
             add_upgrade(upgraded.manifests, &mut build);
         }
@@ -178,6 +188,14 @@ fn variant(rendering: Rendering<'_>, title: &str, unknown: Opaque, build: &mut B
     rendering.locate().map_err(record).ok()
 }
 
+/// Marks the objects whose names the `next` rendering lacks.
+fn mark_transient(manifests: &mut [Manifest], next: &[Manifest]) {
+    let names: HashSet<_> = next.iter().map(|manifest| qualified_name(&manifest.value)).collect();
+    manifests
+        .iter_mut()
+        .for_each(|manifest| manifest.is_transient |= !names.contains(&qualified_name(&manifest.value)));
+}
+
 /// Adds the objects of an upgrade to those of the installation, and marks the ones that only one of them has.
 fn add_upgrade(mut upgraded: Vec<Manifest>, build: &mut Build) {
     for manifest in &mut upgraded {
@@ -235,6 +253,8 @@ fn add_next_revision(rendering: Rendering<'_>, build: &mut Build) {
     let reviews = rendering.context.sources.reviews;
     let Some(mut next) = variant(rendering, "in a later revision", Opaque::Upgrade, build) else { return };
     let names: HashSet<_> = next.manifests.iter().map(|manifest| qualified_name(&manifest.value)).collect();
+    // A name that is new in this revision depends on it.
+    mark_transient(&mut next.manifests, &build.manifests);
     for current in build.manifests.iter_mut().filter(|manifest| manifest.phase != Some(Phase::Install)) {
         current.ends_with_revision = !names.contains(&qualified_name(&current.value));
         next.manifests.retain(|later| later.value != current.value);
@@ -286,6 +306,7 @@ struct Rendering<'a> {
     reads_version: bool,
     /// The objects that `lookup` can return, if it is simulated.
     installed: Option<&'a [Manifest]>,
+    lookup: Answers,
     /// The value of `.Release.Revision`, unless it is 1.
     revision: Option<u32>,
     clock: Option<Clock>,
@@ -312,6 +333,7 @@ impl<'a> Rendering<'a> {
             reads_revision: false,
             reads_version: false,
             installed: None,
+            lookup: Answers::Exact,
             revision: None,
             clock: None,
             missing: Vec::new(),
@@ -400,7 +422,8 @@ impl<'a> Rendering<'a> {
                 }
                 self.clock.inspect(|clock| revision::set_clock(files, *clock));
                 files.extend(self.revision.map(revision::template));
-                self.installed.inspect(|installed| lookup::simulate(files, installed, &release.name, namespace));
+                self.installed
+                    .inspect(|installed| lookup::simulate(files, installed, self.lookup, &release.name, namespace));
             })?;
         }
         let layers: Vec<_> = release.values.iter().map(|layer| self.values(layer, chart)).collect::<Result<_, _>>()?;

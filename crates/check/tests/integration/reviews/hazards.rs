@@ -169,3 +169,28 @@ fn any_sync_of_argo_cd_replaces_a_generated_value() {
         expect(&compare_sources(roots.each_ref().map(in_memory)), "data loss", is_lost);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn new_data_must_outlast_the_next_rollout() {
+    let unless = |kind: &str, object: &str| {
+        format!("{{{{ if not (lookup `v1` `{kind}` .Release.Namespace `data`) }}}}\n{object}\n{{{{ end }}}}")
+    };
+    let password =
+        "{apiVersion: v1, kind: Secret, metadata: {name: data}, stringData: {password: a{{ randAlpha 9 }} }}";
+    let kept = annotated(CLAIM, "helm.sh/resource-policy: keep");
+    let of_argo = APPLICATION.replace("path: apps", "path: chart");
+    for (deployer, template, is_lost) in [
+        (RELEASE, unless("PersistentVolumeClaim", CLAIM), true),
+        (RELEASE, unless("PersistentVolumeClaim", &kept), false),
+        (RELEASE, unless("Service", CLAIM), false),
+        (RELEASE, unless("Secret", password), true),
+        (RELEASE, format!("{{{{ if .Release.IsInstall }}}}\n{CLAIM}{{{{ end }}}}"), true),
+        (RELEASE, CLAIM.replace("name: data", "name: 'data-{{ .Release.Revision }}'"), true),
+        (&of_argo, CLAIM.replace("name: data", "name: 'data-{{ randAlpha 9 | lower }}'"), true),
+        (&of_argo, unless("PersistentVolumeClaim", CLAIM), false),
+    ] {
+        let report = review(&[("a.yaml", CONFIG_MAP)], &[CHART, (TEMPLATE, &template), ("shop.yaml", deployer)]);
+        expect(&report, "deletes its data: the next rendering of its chart has no object of this name", is_lost);
+    }
+}
