@@ -421,6 +421,15 @@ def with_field(work: Path, field: str) -> str:
 
 
 @long
+def test_an_edit_finds_its_resource_among_namesakes(work: Path) -> None:
+    crd = with_field(work, "backup: {type: object, required: [keep], properties: {keep: {type: integer}}}")
+    first = "{apiVersion: example.com/v1, kind: Database, metadata: {name: db, namespace: kube-public}, spec: {replicas: 1}}"
+    (work / "both").write_text(f"{first}\n---\n" + (HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, backup: {keep: 1}"))
+    output = explore(work, 1, crd, "--operator=./settings.py once keeps-settings", "--edits=9", f"{work}/both").stdout
+    expect(output, "without spec.backup in Database.example.com of default")
+
+
+@long
 def test_the_item_that_an_edit_adds_is_edited_by_another(work: Path) -> None:
     crd = with_field(work, "users: {type: array, items: {type: object, properties: {name: {type: string}, admin: {type: boolean}}}}")
     report = json.loads(explore(work, 0, crd, "--operator=./settings.py", "--edits=2", "small.yaml", "-ojson").stdout)

@@ -148,6 +148,8 @@ pub(crate) fn is_trace(field: &str, old: Option<&str>, new: Option<&str>) -> boo
         (Some(Object::VOLATILE), None) => {
             is_within(field, "spec.template.metadata.annotations") || is_within(field, "metadata.annotations")
         }
+        // The server keeps a node port that the Service no longer names.
+        (Some(_), Some(new)) if field.ends_with(".nodePort") && new.starts_with("\"<node port") => true,
         // A copy of the custom resource's generation counts its edits.
         (Some(number), Some(_)) => {
             field.contains("metadata.") && field.to_lowercase().ends_with("generation") && number.parse::<u64>().is_ok()
@@ -507,8 +509,10 @@ mod tests {
 
     #[test]
     fn data_and_status_may_depend_on_history() {
-        let id =
-            |kind: &str| Id { group: String::new(), kind: kind.to_owned(), namespace: String::new(), name: "a".into() };
+        let id = |kind: &str| {
+            let group = if kind == "Db" { "a.io" } else { "" };
+            Id { group: group.to_owned(), kind: kind.to_owned(), namespace: String::new(), name: "a".into() }
+        };
         let count = |kind, actual, expected| Symptom::Count { object: id(kind), actual, expected };
         let field = |kind, field: &str| Symptom::Field {
             object: id(kind),

@@ -1,7 +1,7 @@
 //! A change of one field of a manifest.
 
 use crate::error::Cause;
-use crate::state::flatten;
+use crate::state::{Id, flatten};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt;
@@ -33,11 +33,14 @@ fn asks_for(path: &str, value: &Value, words: &[&str]) -> bool {
 }
 
 /// Sets or removes a field of one of a step's objects.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Edit {
     pub kind: String,
     pub name: String,
+    /// It is set if the steps have another object of that kind and name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<Place>,
     /// The keys and list indexes that lead to the field. Its parent must exist. The length of a list adds an item.
     pub field: Vec<String>,
     /// The new value. Without one, the field is removed.
@@ -45,7 +48,26 @@ pub(crate) struct Edit {
     pub value: Option<Value>,
 }
 
+/// The API group and the namespace of an object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Place {
+    group: String,
+    namespace: String,
+}
+
+impl Place {
+    pub fn of(id: &Id) -> Place {
+        Place { group: id.group.clone(), namespace: id.namespace_or_default().to_owned() }
+    }
+}
+
 impl Edit {
+    /// Returns whether it changes an object.
+    pub fn is_of(&self, id: &Id) -> bool {
+        self.kind == id.kind && self.name == id.name && self.place.iter().all(|place| *place == Place::of(id))
+    }
+
     /// Returns whether it sets a value that only the schema has to accept: a word about which that says nothing, an item
     /// without fields, or a compute resource, whose request must not exceed its limit.
     pub fn is_guess(&self, word: &str) -> bool {
@@ -80,7 +102,7 @@ impl Edit {
 
     /// Returns whether both change the same field of one object, or a field and its parent.
     pub fn overlaps(&self, other: &Edit) -> bool {
-        (&self.kind, &self.name) == (&other.kind, &other.name)
+        (&self.kind, &self.name, &self.place) == (&other.kind, &other.name, &other.place)
             && (self.field.starts_with(&other.field) || other.field.starts_with(&self.field))
     }
 
@@ -145,9 +167,12 @@ fn has_blank_item(value: &Value, is_item: bool) -> bool {
 impl fmt::Display for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {
-            Some(value) => write!(f, "with {}={value}", self.field.join(".")),
-            None => write!(f, "without {}", self.field.join(".")),
+            Some(value) => write!(f, "with {}={value}", self.field.join("."))?,
+            None => write!(f, "without {}", self.field.join("."))?,
         }
+        self.place
+            .iter()
+            .try_for_each(|Place { group, namespace }| write!(f, " in {}.{group} of {namespace}", self.kind))
     }
 }
 
@@ -170,14 +195,14 @@ mod tests {
             ("spec.a.y", None, None),
         ] {
             let field = field.split('.').map(str::to_owned).collect();
-            let edit = Edit { kind: String::new(), name: String::new(), field, value };
+            let edit = Edit { field, value, ..Edit::default() };
             assert_eq!(edit.apply(&manifest).ok().map(|it| to_json(&it)["spec"].clone()), expected, "{edit}");
         }
     }
 
     fn edit(field: &str, value: Value) -> Edit {
         let field = field.split('.').map(str::to_owned).collect();
-        Edit { kind: String::new(), name: String::new(), field, value: Some(value) }
+        Edit { field, value: Some(value), ..Edit::default() }
     }
 
     #[test]
@@ -190,15 +215,14 @@ mod tests {
     #[test]
     fn a_copy_of_an_item_replaces_its_list() {
         let [manifest, live] = ["l: [a]", "l: [a, b, defaulted]"].map(|it| object::yaml::parse(it.as_bytes()).unwrap());
-        let edit = Edit { kind: String::new(), name: String::new(), field: vec!["l".into(), "1".into()], value: None };
+        let edit = Edit { field: vec!["l".into(), "1".into()], ..Edit::default() };
         assert_eq!(edit.copy(&manifest, &live).unwrap(), manifest);
     }
 
     #[test]
     fn a_copy_replaces_the_whole_field_and_keeps_the_others() {
         let live = object::yaml::parse(b"spec: {a: {b: 1, defaulted: 2}, other: 3}").unwrap();
-        let edit =
-            Edit { kind: String::new(), name: String::new(), field: vec!["spec".into(), "a".into()], value: None };
+        let edit = Edit { field: vec!["spec".into(), "a".into()], ..Edit::default() };
         for (manifest, expected) in
             [("spec: {a: {b: 4}}", json!({"a": {"b": 4}, "other": 3})), ("spec: {}", json!({"other": 3}))]
         {

@@ -59,7 +59,7 @@ pub(crate) fn never_ready(states: &[Checkpoint], strictness: Strictness) -> BTre
 /// declares a controller for it.
 pub(crate) fn neglected<'a>(actions: &[Action], run: &'a Recording, controlled: &BTreeSet<String>) -> BTreeSet<&'a Id> {
     let handled = handled(actions, run);
-    let is_expected = |id: &Id| controlled.contains(&id.kind) || handled.iter().any(|other| other.kind == id.kind);
+    let is_expected = |id: &Id| controlled.contains(&id.kind) || handled.iter().any(|other| other.has_kind_of(id));
     let steps = actions.iter().zip(run.checkpoints.iter().skip(1));
     let resources = steps.flat_map(|(action, state)| declared_resources(action, state));
     resources.filter(|id| !handled.contains(id) && is_expected(id)).collect()

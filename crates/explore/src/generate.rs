@@ -55,6 +55,11 @@ impl Candidate {
         self.edit.as_ref().is_some_and(|edit| edit.value.is_some() && edit.field.len() < self.leaf.len())
     }
 
+    /// Returns whether the edit sets only one field, to `true`.
+    pub fn switches_on(&self) -> bool {
+        self.edit.iter().flat_map(|edit| &edit.value).any(|value| *value == true)
+    }
+
     /// Returns whether the edit sets more than a scalar.
     pub fn may_add_item(&self) -> bool {
         self.edit.iter().flat_map(|edit| &edit.value).any(|value| value.is_object() || value.is_array())
@@ -103,6 +108,7 @@ pub(crate) fn candidates(
         let edit = change.edit.map(|(field, value)| Edit {
             kind: sample.id.kind.clone(),
             name: sample.id.name.clone(),
+            place: None,
             field,
             value,
         });
@@ -507,7 +513,7 @@ mod tests {
     fn the_item_that_an_earlier_edit_has_added_is_edited() {
         let sample = Manifest::of("{apiVersion: a.io/v1, kind: Db, metadata: {name: a}, spec: {l: [{a: 1}, {a: 5}]}}");
         let field = ["spec", "l", "1"].map(str::to_owned).into();
-        let earlier = [Edit { kind: "Db".into(), name: "a".into(), field, value: Some(json!({"a": 5})) }];
+        let earlier = [Edit { kind: "Db".into(), name: "a".into(), place: None, field, value: Some(json!({"a": 5})) }];
         let mut edits = candidates(&sample, &Value::Null, &earlier, 0, &|_| false).into_iter().flat_map(|it| it.edit);
         assert!(edits.any(|edit| edit.to_string() == "with spec.l.1.a=6"));
     }

@@ -96,7 +96,7 @@ mod tests {
     /// Returns the new ranks of faults in a sample, its edit and the revert. Each has its step and its planned rank.
     fn reranked(faults: Vec<(usize, Rank, Fault)>) -> Vec<Rank> {
         let sample = Action::new("sample".parse().unwrap(), Vec::new());
-        let edit = Edit { kind: String::new(), name: String::new(), field: vec!["spec".into()], value: None };
+        let edit = Edit { field: vec!["spec".into()], ..Edit::default() };
         let actions = [sample.clone(), Action { edits: vec![edit], ..sample.clone() }, sample];
         let perturbations =
             faults.into_iter().map(|(step, rank, fault)| (rank, Perturbation { step, fault, early_step: false }));

@@ -171,7 +171,7 @@ mod tests {
     /// Returns an edit of `Db1`, after which the operator writes the ConfigMaps with some one-letter names.
     fn edit(field: &str, written: &str) -> EffectiveEdit {
         let field = format!("spec.{field}").split('.').map(str::to_owned).collect();
-        let edit = Edit { kind: "Db".into(), name: "a".into(), field, value: Some(true.into()) };
+        let edit = Edit { kind: "Db".into(), name: "a".into(), place: None, field, value: Some(true.into()) };
         let id = |name: char| Id::of(&json!({"kind": "ConfigMap", "metadata": {"name": name}}));
         EffectiveEdit { sample: Step::Apply("Db1".into()), edit, written: written.chars().map(id).collect() }
     }

@@ -203,7 +203,8 @@ mod tests {
         replay.mask(&Passwords(["xk93mq7zlp".to_owned()].into()));
         assert!(!replay.to_yaml().unwrap().contains("xk93mq7zlp"));
         let manifest = |name| {
-            let yaml = format!("{{apiVersion: a.io/v1, kind: Database, metadata: {{name: {name}}}, spec: {{}}}}");
+            let yaml =
+                format!("{{apiVersion: example.com/v1, kind: Database, metadata: {{name: {name}}}, spec: {{}}}}");
             crate::scenario::Manifest::of(&yaml)
         };
         let mut actions = vec![Action::new("a".parse().unwrap(), ["db", "db-xk93mq7zlp"].map(manifest).into()); 2];

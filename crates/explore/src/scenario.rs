@@ -151,9 +151,9 @@ pub(crate) struct Manifest {
 impl Manifest {
     /// Returns whether this is a manifest of an object. Either may omit the default namespace.
     pub fn declares(&self, id: &Id) -> bool {
-        let [own, other] = [&self.id, id]
-            .map(|it| (&it.kind, &it.name, if it.namespace.is_empty() { "default" } else { &it.namespace }));
-        own == other
+        self.id.has_kind_of(id)
+            && self.id.name == id.name
+            && self.id.namespace_or_default() == id.namespace_or_default()
     }
 
     pub fn api_version(&self) -> &str {
@@ -210,7 +210,7 @@ impl Action {
         let path = PathBuf::from(self.step.to_string());
         let mut action = self.clone();
         action.edits.push(edit.clone());
-        let manifest = action.manifests.iter_mut().find(|it| it.id.kind == edit.kind && it.id.name == edit.name);
+        let manifest = action.manifests.iter_mut().find(|it| edit.is_of(&it.id));
         let manifest = manifest.ok_or_else(|| Error::input(&path, format!("it has no {} {}", edit.kind, edit.name)))?;
         manifest.object = edit.apply(&manifest.object).map_err(|cause| Error::input(&path, cause))?;
         Ok(action)

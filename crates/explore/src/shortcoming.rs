@@ -116,7 +116,7 @@ fn has_requested_pods(course: Course<'_>, name: &str) -> bool {
     let runs_pods = |id: &Id| id.is_workload() || id.builtin_kind() == "Pod";
     let owns_pods =
         |id: &Id| course.checkpoints.iter().any(|state| state.dependents(&[id].into()).into_iter().any(runs_pods));
-    let lags = |id: &Id| !owns_pods(id) && course.resources().any(|other| other.kind == id.kind && owns_pods(other));
+    let lags = |id: &Id| !owns_pods(id) && course.resources().any(|other| other.has_kind_of(id) && owns_pods(other));
     let mut writes = course.activities.iter().skip(1).flat_map(|activity| &activity.writes);
     writes.any(|write| runs_pods(&write.id)) && !course.resources().any(|id| id.name == name && lags(id))
 }

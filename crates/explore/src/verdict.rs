@@ -1,7 +1,7 @@
 //! Decides what an exploration has proved.
 
 use crate::evidence::Evidence;
-use crate::state::Passwords;
+use crate::state::{Passwords, mask_paths};
 use crate::{Checks, Report};
 use confidential::Redactor;
 use serde::{Deserialize, Serialize};
@@ -108,13 +108,14 @@ impl Outcome {
 
     /// Removes some passwords from every text, and the values of Secrets from the files of the findings.
     pub(crate) fn mask(&mut self, passwords: &Passwords, secrets: &Redactor) -> io::Result<()> {
+        let mask = |text: &str| passwords.mask(&mask_paths(secrets, text));
         let report = &mut self.report;
         for texts in [&mut self.hints, &mut report.warnings, &mut report.masked] {
-            *texts = texts.iter().map(|text| passwords.mask(text)).collect();
+            *texts = texts.iter().map(|text| mask(text)).collect();
         }
-        report.inapplicable.iter_mut().for_each(|text| *text = passwords.mask(text));
+        report.inapplicable.iter_mut().for_each(|text| *text = mask(text));
         let doubts = mem::take(&mut self.doubts).into_iter();
-        self.doubts = doubts.map(|doubt| Doubt { message: passwords.mask(&doubt.message), ..doubt }).collect();
+        self.doubts = doubts.map(|doubt| Doubt { message: mask(&doubt.message), ..doubt }).collect();
         report.findings.iter_mut().try_for_each(|finding| finding.mask(passwords, secrets))
     }
 

@@ -157,7 +157,7 @@ impl Interceptor {
         let mut commits = journal.commits[start..].iter_mut().filter(|it| it.request.is_none()).filter(|it| {
             let is_named = it.id.name == target.name
                 || target.name.is_empty() && (it.effect == Effect::Created) == (info.verb == Verb::Create);
-            it.id.kind == target.kind && it.id.namespace == target.namespace && is_named
+            it.id.is_beside(&target) && is_named
         });
         let Some(commit) = commits.next() else { return (response, false) };
         // An eviction marks its Pod before it deletes it, and the deletion of a collection has a commit for each object.

@@ -127,7 +127,7 @@ impl Write {
 
     /// Returns whether it deletes an object. The deletion of a collection has the name of only one of its objects.
     pub fn deletes(&self, id: &Id) -> bool {
-        let is_in_collection = (&self.id.kind, &self.id.namespace) == (&id.kind, &id.namespace);
+        let is_in_collection = self.id.is_beside(id);
         self.is_deletion() && self.id == *id || self.verb == "deletecollection" && is_in_collection
     }
 

@@ -145,7 +145,7 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<Vec<Lost
         let resource = client.resource_of(manifest.api_version(), &id.kind).await;
         let resource = resource.map_err(rejected)?.ok_or_else(|| StepError::Unserved(id.clone()))?;
         let api = client.api(&resource);
-        let namespace = if id.namespace.is_empty() { "default" } else { &id.namespace };
+        let namespace = id.namespace_or_default();
         let live = api.find(namespace, &id.name).await.map_err(rejected)?;
         if is_deletion {
             if live.is_some() {
@@ -176,7 +176,7 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<Vec<Lost
 /// come to own by updating the object, so that the operator would never see the edit. It would also turn an object that
 /// loses its last field into null.
 fn edited(action: &Action, id: &Id, manifest: &Value, live: &Value) -> Option<Value> {
-    let mut changes = action.changes.iter().filter(|edit| edit.kind == id.kind && edit.name == id.name);
+    let mut changes = action.changes.iter().filter(|edit| edit.is_of(id));
     let first = changes.next()?.copy(manifest, live).ok()?;
     changes.try_fold(first, |object, edit| edit.copy(manifest, &object).ok())
 }

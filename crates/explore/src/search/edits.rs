@@ -2,7 +2,7 @@
 
 use super::follow_ups::{Addition, added_objects};
 use super::history::{Comparison, Failure, History, Judgement, SAMPLES};
-use crate::edit::{Edit, to_json};
+use crate::edit::{Edit, Place, to_json};
 use crate::generate::{self, Candidate};
 use crate::probe::EffectiveEdit;
 use crate::recording::Recording;
@@ -128,7 +128,8 @@ impl History<'_> {
         })
     }
 
-    /// Tries further edits on top of each one that adds the first item of a list, or other objects than the earlier ones.
+    /// Tries further edits on top of each one that adds the first item of a list or other objects than the earlier ones, or
+    /// that sets a switch without an effect.
     fn try_follow_ups(&self, mut cases: Vec<Case>, mut tried: Vec<Tried>) -> Result<(), Error> {
         let mut known = BTreeSet::new();
         for _ in 1..MAX_STACKED {
@@ -140,7 +141,8 @@ impl History<'_> {
                 let is_repeated = case.earlier.iter().any(|edit| edit.field == case.candidate.leaf);
                 let added = if known.len() > count && !is_repeated { &result.added[..] } else { &[] };
                 let is_right = matches!(result.coverage, Coverage::Applied | Coverage::NoEffect);
-                if !added.is_empty() || is_right && case.candidate.may_add_item() {
+                let may_be_on = result.coverage == Coverage::NoEffect && case.candidate.switches_on();
+                if !added.is_empty() || is_right && case.candidate.may_add_item() || may_be_on {
                     selected.extend(self.follow_ups(case, added)?.into_iter().enumerate());
                 }
             }
@@ -165,7 +167,7 @@ impl History<'_> {
     fn follow_ups(&self, case: &Case, objects: &[Arc<Object>]) -> Result<Vec<Case>, Error> {
         let steps = self.steps(case)?;
         let (Some(edit), Some(edited)) = (&case.candidate.edit, steps.last()) else { return Ok(Vec::new()) };
-        let is_edited = |it: &&Manifest| it.id.kind == edit.kind && it.id.name == edit.name;
+        let is_edited = |it: &&Manifest| edit.is_of(&it.id);
         let previous = &steps[if case.earlier.is_empty() { case.sample } else { steps.len() - 2 }];
         let [Some(previous), Some(manifest)] = [previous, edited].map(|step| step.manifests.iter().find(is_edited))
         else {
@@ -181,7 +183,9 @@ impl History<'_> {
         if objects.is_empty() {
             let awaiting = self.candidates(previous, &case.earlier).into_iter().flatten().filter(|it| it.awaits_item);
             let awaiting = BTreeSet::from_iter(awaiting.map(|candidate| candidate.leaf));
-            candidates.retain(|candidate| awaiting.contains(&candidate.leaf));
+            // An absent switch may stand for `true`.
+            let switches_off = |next: &Candidate| case.candidate.switches_on() && next.leaf == case.candidate.leaf;
+            candidates.retain(|candidate| awaiting.contains(&candidate.leaf) || switches_off(candidate));
         }
         let addition = Addition { manifest, leaf: &case.candidate.leaf, objects };
         let selected = addition.follow_ups(candidates, &self.search.outcome.lock().fields);
@@ -267,9 +271,13 @@ impl History<'_> {
         let is_confidential = |text: &str| text != generate::WORD && (declared.contains(text) || is_stored(text));
         let mut candidates =
             generate::candidates(manifest, &schema, earlier, self.search.checks.seed, &is_confidential);
+        let given = || self.given.sequence.actions.iter().flat_map(|action| &action.manifests);
+        let id = &manifest.id;
+        if given().any(|it| (&it.id.kind, &it.id.name) == (&id.kind, &id.name) && !it.declares(id)) {
+            candidates.iter_mut().flat_map(|it| &mut it.edit).for_each(|edit| edit.place = Some(Place::of(id)));
+        }
         // The result in one API version does not cover the conversion from another.
-        let mut given = self.given.sequence.actions.iter().flat_map(|action| &action.manifests);
-        let first = given.find(|it| (&it.id.group, &it.id.kind) == (&manifest.id.group, &manifest.id.kind));
+        let first = given().find(|it| it.id.has_kind_of(id));
         if first.is_some_and(|first| first.api_version() != manifest.api_version()) {
             let version = manifest.api_version().rsplit('/').next().unwrap_or_default();
             candidates.iter_mut().for_each(|it| it.field = it.field.replacen(':', &format!(".{version}:"), 1));
@@ -331,9 +339,7 @@ impl History<'_> {
         let is_independent_of_pods = failure.is_some_and(|failure| failure.is_independent_of_pods);
         let fails_when_new = |id: &Id| match &fresh {
             Some(fresh) => shortcoming::is_silently_unready(fresh, id),
-            None => {
-                has_failed && case.candidate.edit.as_ref().is_some_and(|it| it.kind == id.kind && it.name == id.name)
-            }
+            None => has_failed && case.candidate.edit.as_ref().is_some_and(|edit| edit.is_of(id)),
         };
         let enables = case.candidate.edit.as_ref().is_some_and(Edit::enables);
         let mut stopped = shortcoming::silently_stopped(course, enables, is_independent_of_pods, fails_when_new);
@@ -511,7 +517,7 @@ impl History<'_> {
 fn removes_number(edit: &Edit, before: &Checkpoint, after: &Checkpoint) -> bool {
     let removed = format!(".{}", edit.field.join("."));
     let [old, new] = [before, after].map(|state| {
-        let edited = state.objects.iter().filter(|it| it.id.kind == edit.kind && it.id.name == edit.name);
+        let edited = state.objects.iter().filter(|it| edit.is_of(&it.id));
         let numbers = edited.flat_map(|object| &object.fields).filter(|(_, value)| value.is_number());
         BTreeSet::from_iter(numbers.map(|(path, _)| path).filter(|path| is_within(path, &removed)))
     });

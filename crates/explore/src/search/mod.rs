@@ -140,6 +140,7 @@ fn prepare<'a>(
     let foundation = project.as_ref().filter(|_| !setup.is_empty()).map(Project::foundation);
     setup.splice(..0, foundation);
     setup.extend(project.as_ref().map(|project| project.setup.clone()));
+    forget_ignored_namespaces(&setup, &mut actions);
     let products = project.as_ref().map(|project| project.products(&setup, &actions)).unwrap_or_default();
     let controlled_kinds = project.as_ref().map(|project| project.controlled_kinds.clone()).unwrap_or_default();
     let certificate = (checks.webhooks || checks.project).then(|| Certificate::issue(&setup));
@@ -212,6 +213,18 @@ fn prepare<'a>(
         hinted: Mutex::default(),
     };
     Ok((search, Sequence::new(actions, 0)))
+}
+
+/// Removes the namespaces of the cluster-scoped custom resources, as the server does, so that a manifest names its object.
+fn forget_ignored_namespaces(setup: &[Action], steps: &mut [Action]) {
+    let manifests = setup.iter().chain(&*steps).flat_map(|action| &action.manifests);
+    let crds = Vec::from_iter(manifests.filter(|it| it.object.str_at(&["spec", "scope"]) == Some("Cluster")).cloned());
+    for manifest in steps.iter_mut().flat_map(|action| &mut action.manifests) {
+        if crds.iter().any(|crd| crd.defines(&manifest.id)) {
+            manifest.id.namespace.clear();
+            manifest.object.remove_at(&["metadata", "namespace"]);
+        }
+    }
 }
 
 /// The work that precedes the perturbations.
@@ -580,6 +593,19 @@ impl Search<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_manifest_declares_only_the_object_that_the_server_makes_of_it() {
+        let step = |text: &str| Action::new(Step::Apply("a".into()), vec![crate::scenario::Manifest::of(text)]);
+        let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: dbs.a.io},
+            spec: {group: a.io, scope: Cluster, names: {kind: Db}}}";
+        let mut steps = [step("{apiVersion: a.io/v1, kind: Db, metadata: {name: a, namespace: shop}}")];
+        forget_ignored_namespaces(&[step(crd)], &mut steps);
+        for (version, expected) in [("a.io/v2", true), ("b.io/v1", false)] {
+            let live = serde_json::json!({"apiVersion": version, "kind": "Db", "metadata": {"name": "a"}});
+            assert_eq!(steps[0].declares(&crate::state::Id::of(&live)), expected, "{version}");
+        }
+    }
 
     #[test]
     fn the_end_of_the_time_names_the_work_that_it_has_stopped() {

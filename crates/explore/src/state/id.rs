@@ -40,9 +40,22 @@ impl Id {
     /// Returns whether this name, which may have generated parts, stands for an object.
     pub(crate) fn stands_for(&self, object: &Id) -> bool {
         let matches = |own: &str, name: &str| pattern::parse(own).is_ok_and(|own| own.matches(name));
-        (&self.group, &self.kind) == (&object.group, &object.kind)
-            && matches(&self.namespace, &object.namespace)
-            && matches(&self.name, &object.name)
+        self.has_kind_of(object) && matches(&self.namespace, &object.namespace) && matches(&self.name, &object.name)
+    }
+
+    /// Returns whether both have one kind. Several API groups can have a kind of the same name.
+    pub(crate) fn has_kind_of(&self, other: &Id) -> bool {
+        (&self.group, &self.kind) == (&other.group, &other.kind)
+    }
+
+    /// Returns whether both are in one collection.
+    pub(crate) fn is_beside(&self, other: &Id) -> bool {
+        self.has_kind_of(other) && self.namespace == other.namespace
+    }
+
+    /// Returns the namespace, which a manifest may omit if it is the default one.
+    pub(crate) fn namespace_or_default(&self) -> &str {
+        if self.namespace.is_empty() { "default" } else { &self.namespace }
     }
 
     /// Returns whether the object keeps Pods running from a template.

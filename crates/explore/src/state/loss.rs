@@ -160,8 +160,7 @@ impl<'a> Losses<'a> {
     fn is_derived(&self, secret: &Object, path: &str) -> bool {
         let successor = |old: &Object| {
             let is_renamed = |new: &&Arc<Object>| {
-                (&new.id.kind, &new.id.namespace) == (&old.id.kind, &old.id.namespace)
-                    && self.before.objects.iter().all(|other| other.id != new.id)
+                new.id.is_beside(&old.id) && self.before.objects.iter().all(|other| other.id != new.id)
             };
             let objects = || self.after.objects.iter();
             objects().find(|new| new.id == old.id).or_else(|| objects().find(is_renamed))

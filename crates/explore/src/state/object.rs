@@ -95,7 +95,9 @@ impl Object {
 
     pub fn is_owned_by(&self, owner: &Id) -> bool {
         let owners = self.text_at(".metadata.ownerReferences");
-        (owner.namespace.is_empty() || owner.namespace == self.id.namespace)
+        // A child can have the kind and the name of its owner in another API group.
+        self.id != *owner
+            && (owner.namespace.is_empty() || owner.namespace == self.id.namespace)
             && owners.split(", ").any(|entry| entry.split_once('/') == Some((&owner.kind, &owner.name)))
     }
 }
