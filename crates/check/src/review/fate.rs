@@ -71,10 +71,11 @@ impl<'a> Successors<'a> {
             groups
         });
         let mut affected = HashSet::new();
-        for (own, other) in groups.iter().zip(groups.iter().rev()) {
+        for ((own, other), is_previous) in groups.iter().zip(groups.iter().rev()).zip([true, false]) {
             for (group, members) in own {
                 let others = other.get(group).map_or(&[][..], Vec::as_slice);
-                let found = members.iter().filter(|deployer| uncompared::is_affected(deployer, others, edits));
+                let found =
+                    members.iter().filter(|deployer| uncompared::is_affected(deployer, is_previous, others, edits));
                 affected.extend(found.map(|deployer| std::ptr::from_ref(*deployer).addr()));
             }
         }

@@ -7,7 +7,7 @@ use super::public::last_word;
 use crate::field;
 use crate::input::origin::scalar_text;
 use crate::input::path;
-use crate::repository::fields::text;
+use crate::repository::fields::{list, text};
 use kinds::quantity::Quantity;
 use object::Value;
 use std::collections::BTreeMap;
@@ -53,6 +53,9 @@ const RUNTIME_KEYS: [&str; 14] = [
     "version",
 ];
 
+/// The keys of the maps that only hold labels and compute resources, and that ask for nothing by themselves.
+const HOLDERS: [&str; 4] = ["limits", "metadata", "requests", "resources"];
+
 /// The last words of the keys that set a number of members.
 const COUNT_KEYS: [&str; 7] = ["count", "instances", "members", "nodes", "replicas", "servers", "shards"];
 
@@ -69,7 +72,26 @@ const DEPLOYER_DOMAINS: [&str; 3] = ["argoproj.io", "fluxcd.io", "helm.sh"];
 pub(super) fn unproven_field(old: &Value, new: &Value) -> Option<String> {
     let retains_claims = text(new, &["spec", "persistentVolumeClaimRetentionPolicy", "whenScaled"]) == "Retain";
     let mut differences = diff::differences("", old, new).into_iter();
-    differences.find(|difference| !is_harmless(difference, retains_claims)).map(|difference| difference.field)
+    let edited = differences.find(|difference| !is_harmless(difference, retains_claims));
+    edited.map(|difference| difference.field).or_else(|| lost_part("", old, new))
+}
+
+/// Returns a map or a list below `path` that an edit removes whole. Even if each of its fields is harmless, its presence
+/// can ask for something, as `postgres: {version: 16}` does.
+pub(super) fn lost_part(path: &str, old: &Value, new: &Value) -> Option<String> {
+    let key = path.rsplit('.').next().unwrap_or_default();
+    match old {
+        _ if allows_any_value(path) => None,
+        Value::Object(_) if HOLDERS.contains(&key) => None,
+        Value::Object(_) | Value::Array(_) if new.is_null() => Some(path.to_owned()),
+        Value::Object(fields) => fields
+            .iter()
+            .find_map(|(key, part)| lost_part(&field::child(path, key), part, new.get(key).unwrap_or(&Value::Null))),
+        Value::Array(items) => items.iter().enumerate().find_map(|(index, item)| {
+            lost_part(&format!("{path}[{index}]"), item, list(new, &[]).get(index).unwrap_or(&Value::Null))
+        }),
+        _ => None,
+    }
 }
 
 /// Returns whether a field is harmless with any value.
@@ -87,9 +109,12 @@ pub(super) fn allows_any_value(field: &str) -> bool {
     }
 }
 
-/// Returns the fields of a document and their values, without those that are harmless with any value.
-pub(super) fn essence(document: &Value) -> BTreeMap<String, &Value> {
-    field::leaves("", document).into_iter().filter(|(field, _)| !allows_any_value(field)).collect()
+/// Returns whether the edit of a document changes only fields that are harmless with any value, and removes no part.
+pub(super) fn keeps_essence(old: &Value, new: &Value) -> bool {
+    let [before, after] = [old, new].map(|document| {
+        BTreeMap::from_iter(field::leaves("", document).into_iter().filter(|(field, _)| !allows_any_value(field)))
+    });
+    before == after && lost_part("", old, new).is_none()
 }
 
 fn is_harmless(Difference { field, old, new, .. }: &Difference, retains_claims: bool) -> bool {

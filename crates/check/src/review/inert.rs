@@ -190,6 +190,7 @@ fn has_harmless_values(old: &Value, new: &Value) -> bool {
     // These replace images, in a kustomization or in the overrides of an Application.
     let is_image = |field: &String| ["images[", "kustomize.images"].iter().any(|start| field.starts_with(start));
     changed_fields(old, new).iter().all(|field| !field.is_empty() && (is_harmless(field) || is_image(field)))
+        && harmless::lost_part("", old, new).is_none_or(|part| is_image(&format!("{part}[")) || part == "kustomize")
 }
 
 pub(super) fn is_object(document: &Value) -> bool {

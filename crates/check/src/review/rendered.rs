@@ -79,7 +79,7 @@ fn lost_data(old: &Value, after: &Preview, autoscalers: Autoscalers) -> Option<S
 fn redeploys(old: &Value, new: &Value) -> bool {
     match deploying_tool(old) {
         Some(_) => changed_fields(old, new).iter().any(|field| field.starts_with("spec")),
-        None => platform::is_application(old) && harmless::essence(spec_of(old)) != harmless::essence(spec_of(new)),
+        None => platform::is_application(old) && !harmless::keeps_essence(spec_of(old), spec_of(new)),
     }
 }
 

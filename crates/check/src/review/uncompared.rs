@@ -97,7 +97,7 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
 }
 
 /// Returns whether a change can affect the unknown objects of a deployer. `others` are its versions in the other revision.
-pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edits) -> bool {
+pub(super) fn is_affected(deployer: &Deployer, is_previous: bool, others: &[&Deployer], edits: &Edits) -> bool {
     let kinds = &deployer.opaque;
     if kinds.contains(&Opaque::Clusters) && edits.has_cluster() {
         return true;
@@ -107,8 +107,10 @@ pub(super) fn is_affected(deployer: &Deployer, others: &[&Deployer], edits: &Edi
     }
     // The rendering shows the effect of a value, except on the objects that a placeholder or a lookup hides.
     let is_rendered = matches!(kinds.first(), Some(Opaque::Variables | Opaque::Lookup));
-    let has_same_essence =
-        |other: &Deployer| harmless::essence(spec_of(&other.object)) == harmless::essence(spec_of(&deployer.object));
+    let has_same_essence = |other: &Deployer| {
+        let [old, new] = if is_previous { [deployer, other] } else { [other, deployer] };
+        harmless::keeps_essence(spec_of(&old.object), spec_of(&new.object))
+    };
     let is_input = |field: &str, other: &Deployer| match field.split(['.', '[']).collect::<Vec<_>>()[..] {
         // The Applications of an ApplicationSet are deployers of their own.
         ["spec", "template", "spec", "source" | "sources", ..] => false,

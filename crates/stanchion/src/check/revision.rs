@@ -129,6 +129,10 @@ impl Revision {
             let reason = "the base has later changes to the inputs of this check, and the merged files can delete data; merge it first";
             found.push((self.named.0.clone(), reason.to_owned()));
         }
+        if later.split_terminator('\0').any(|file| may_be_manifest(file.as_ref())) && self.is_unchanged()? {
+            let reason = "the checkout is only an earlier commit of the base, and deploying it can delete data; to review a rollback, commit it on top of the base";
+            found.push((self.named.0.clone(), reason.to_owned()));
+        }
         let in_copy = |path: &PathBuf| {
             Configuration::find(&self.copy.join(path.canonicalize().ok()?.strip_prefix(&self.top).ok()?))
         };
@@ -151,6 +155,13 @@ impl Revision {
             found.push((file.display().to_string(), reason));
         }
         Ok(found)
+    }
+
+    /// Returns whether the work tree is a clean checkout of this commit.
+    fn is_unchanged(&self) -> Result<bool, Error> {
+        let run = |arguments: &[&str]| git(&self.top, arguments, None)?.map_err(Error::Git);
+        let is_head = run(&["rev-parse", "HEAD"]).is_ok_and(|head| head.starts_with(&self.commit));
+        Ok(is_head && run(&["--no-optional-locks", "status", "--porcelain"])?.is_empty())
     }
 
     /// Returns the removed paths with manifests that the same command may have named before the change. A new path can be

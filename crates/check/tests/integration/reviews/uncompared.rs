@@ -550,3 +550,20 @@ fn data_that_leaves_a_built_source_is_listed_beside_an_unknown_one() {
         expect(&report, "not compared: PersistentVolumeClaim/default/data", is_listed);
     }
 }
+
+#[test]
+fn a_part_of_a_custom_resource_is_more_than_its_harmless_fields() {
+    for (old, new, is_unknown) in [
+        ("postgres: {version: '16', resources: {requests: {memory: 1Gi}}}", "", true),
+        ("databases: {orders: {version: '16'}}", "databases: {sales: {version: '16'}}", true),
+        ("databases: [{version: '15'}, {version: '16'}]", "databases: [{version: '16'}]", true),
+        ("postgres: {version: '16', resources: {requests: {memory: 1Gi}}}", "postgres: {version: '17'}", false),
+        ("tolerations: [{key: a}], image: {tag: a}", "", false),
+        ("", "postgres: {version: '16'}", false),
+    ] {
+        let [old, new] = [old, new].map(|fields| {
+            format!("{{apiVersion: example.com/v1, kind: Shop, metadata: {{name: a}}, spec: {{tier: gold, {fields}}}}}")
+        });
+        expect(&review(&[("a.yaml", &old)], &[("a.yaml", &new)]), "not compared", is_unknown);
+    }
+}

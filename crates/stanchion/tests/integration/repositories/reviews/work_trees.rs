@@ -155,6 +155,18 @@ fn a_crd_is_compared_even_if_it_is_among_the_schemas_or_excluded() {
 }
 
 #[test]
+#[ignore = "needs git"]
+fn an_earlier_commit_of_the_base_is_not_unchanged() {
+    let repository = Repository::new(&[("a.yaml", &config_map("a"))]);
+    repository.commit();
+    repository.write("b.yaml", &claim("1Gi"));
+    repository.commit();
+    repository.git(&["tag later", "checkout -q --detach HEAD~"]);
+    repository.reports("--base later .", &["to review a rollback"]);
+    repository.reports("--base later --accept later .", &[]);
+}
+
+#[test]
 fn a_previous_directory_is_no_part_of_the_current_files() {
     let repository = Repository::new(&[("base/a.yaml", &claim("2Gi")), ("a.yaml", &claim("1Gi"))]);
     repository.reports("--previous base .", &["less than"]);
