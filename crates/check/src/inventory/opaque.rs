@@ -26,6 +26,8 @@ pub(crate) enum Opaque {
     Values,
     /// The values have several YAML documents, of which the deployer's Helm may read only the first.
     Documents,
+    /// A `targetPath` and later values set one field, and the version of Flux decides which of them wins.
+    Precedence,
     /// The Application lacks a patch or a parameter of its ApplicationSet, which can select other objects or files.
     Template,
     /// The objects of an installation are known, but those of an upgrade are not.
@@ -74,6 +76,9 @@ impl Opaque {
             Opaque::LookupOfData => "a chart whose data or generated passwords may depend on `lookup`",
             Opaque::Values => "objects with values that are secret, encrypted or not in the repository",
             Opaque::Documents => "a Helm release whose values have several YAML documents",
+            Opaque::Precedence => {
+                "a Helm release whose later values repeat a targetPath, which Flux resolves by its version"
+            }
             Opaque::Upgrade => "a Helm release that could not be rendered as an upgrade",
             Opaque::Apis => "a chart whose objects depend on the cluster's version, or on APIs that it may have",
             Opaque::Variables => "a chart that was rendered with placeholders for unknown values",

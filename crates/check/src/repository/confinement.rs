@@ -39,6 +39,7 @@ pub(super) fn of_deployer(context: &Context<'_>, deployer: &Deployer, inputs: &[
         | Opaque::Build
         | Opaque::Defaults
         | Opaque::Documents
+        | Opaque::Precedence
         | Opaque::Omission
         | Opaque::Repository
         | Opaque::Transformer

@@ -37,10 +37,15 @@ pub(in crate::repository) fn release(
         is_kustomized: true,
         ..declared
     };
+    let mut targets = Vec::new();
     for (index, entry) in list(spec, &["valuesFrom"]).iter().enumerate() {
         reader.add_source(index, entry, &mut release);
+        targets.extend(given(entry, &["targetPath"]).map(|path| (path, release.values.len())));
     }
     release.add_values(spec.get("values"), owner.place("values"));
+    if context.sources.reviews && targets.iter().any(|(path, next)| is_set_in(path, &release.values[*next..])) {
+        build.opaque(Opaque::Precedence, Vec::new());
+    }
     release.add_flag_if(!is_true(spec, &["test", "enable"]), "--skip-tests");
     let disables_schema = |action: &&str| is_true(spec, &[action, "disableSchemaValidation"]);
     release.add_flag_if(next_actions(context, manifest).iter().any(disables_schema), "--skip-schema-validation");
@@ -54,6 +59,19 @@ pub(in crate::repository) fn release(
     release.post_renderers =
         list(spec, &["postRenderers"]).iter().filter_map(|it| it.get("kustomize")).cloned().collect();
     Some(release)
+}
+
+/// Returns whether one of some layers has a value at a `targetPath`, or one that replaces a map on its way.
+fn is_set_in(target: &str, layers: &[Values]) -> bool {
+    let keys = target.split('[').next().unwrap_or(target).replace("\\.", "\0");
+    let reaches = |layer: Value| {
+        let last = keys.split('.').try_fold(&layer, |value, key| match value {
+            Value::Object(fields) => fields.get(&key.replace('\0', ".")),
+            other => Some(other),
+        });
+        !layer.is_null() && last.is_some()
+    };
+    layers.iter().filter_map(Values::content).any(reaches)
 }
 
 /// Returns the Helm actions with which Flux may apply a HelmRelease next. Only a review knows whether it exists.
@@ -209,6 +227,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Adds an entry of `valuesFrom`. One with a `targetPath` overrides even `spec.values`, as `--set` does.
+    /// That is how Flux documents it, but some of its versions let the later values win.
     fn add_source(&mut self, index: usize, entry: &Value, release: &mut Release) {
         let source = ValuesSource {
             object: reference(entry, self.owner.manifest.value.namespace()),

@@ -83,9 +83,15 @@ pub(super) fn unknown_input(
     }
 }
 
-/// Masks what Helm's YAML parser quotes, and the values that the schema rejects. No object shows whether they would have
+/// Masks what Helm's parsers quote, and the values that the schema rejects. No object shows whether they would have
 /// ended in a Secret.
 pub(super) fn mask_secret(cause: &str) -> String {
+    // The parser of `--set` takes the rest of a value after a comma for a key.
+    if cause.contains("failed parsing --set")
+        && let Some((start, quoted)) = cause.split_once('"')
+    {
+        return format!("{start}\"{}\"{}", secrets::MASK, quoted.rsplit_once('"').map_or("", |(_, end)| end));
+    }
     let is_of_parser = cause.starts_with("YAML parse error") || cause.contains(" yaml: ");
     mask_rejected_values(&secrets::mask_quotations(cause, |word| is_of_parser && !unknown::has_placeholder(word)))
 }

@@ -114,7 +114,7 @@ pub(super) struct Release {
 
 impl Values {
     /// Returns the values, if they are in the repository.
-    fn content(&self) -> Option<Value> {
+    pub(super) fn content(&self) -> Option<Value> {
         match self {
             Values::Inline(fragment) => Some(fragment.value.clone()),
             Values::File(path) => Some(read(path)),

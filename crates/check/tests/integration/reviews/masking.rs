@@ -499,3 +499,13 @@ fn a_token_in_the_url_of_a_chart_is_masked_when_it_is_pulled() {
         .unwrap();
     assert_eq!(shown.into_inner().unwrap(), ["https://charts.example/(masked) db"]);
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_parameter_that_helm_cannot_parse_is_masked() {
+    let parameter = r#"{name: login, value: '{"db":{"user":"a"},"password":"barracuda"}'}"#;
+    let shop = APPLICATION.replace("path: apps", &format!("path: chart, helm: {{parameters: [{parameter}]}}"));
+    let report = review(&[CHART, (TEMPLATE, CONFIG_MAP)], &[("shop.yaml", &shop)]);
+    expect(&report, "has no value", true);
+    expect(&report, "barracuda", false);
+}

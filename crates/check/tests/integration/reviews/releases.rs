@@ -431,3 +431,28 @@ fn a_deployer_may_read_only_the_first_document_of_its_values() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn the_version_of_flux_decides_between_a_target_path_and_later_values() {
+    let template = format!("{{{{ if .Values.data.enabled }}}}\n{CLAIM}{{{{ end }}}}");
+    let sources = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: shop},
+        data: {key: 'true', disabled: 'data: {enabled: false}', other: 'data: {size: 1}'}}";
+    let source = |key: &str| format!("{{kind: ConfigMap, name: a, valuesKey: {key}}}");
+    let target = source("key, targetPath: data.enabled");
+    let with = |entries: &str, values: &str| format!("{RELEASE}  valuesFrom: [{entries}]\n  values: {{{values}}}");
+    for (edited, is_unknown) in [
+        (with(&format!("{target}, {}", source("disabled")), ""), true),
+        (with(&target, "data: {enabled: false}"), true),
+        (with(&format!("{}, {target}", source("disabled")), ""), false),
+        (with(&format!("{target}, {}", source("other")), "data: {class: a}"), false),
+    ] {
+        let files = [CHART, (TEMPLATE, &template), ("a.yaml", sources), ("shop.yaml", &with(&target, ""))];
+        let report = review(&files, &[("shop.yaml", &edited)]);
+        assert_eq!(
+            severities(&report, "repeat a targetPath"),
+            Vec::from_iter(is_unknown.then_some("warning")),
+            "{report}"
+        );
+    }
+}
