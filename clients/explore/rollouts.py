@@ -23,6 +23,8 @@ def update(name: str, changes: Json) -> None:
 def reconcile(database: Json) -> None:
     name, wanted = database["metadata"]["name"], {"image": "db", "nodeSelector": {}} | database["spec"]
     deployment = find(f"{DEPLOYMENTS}/{name}")
+    if wanted.get("stopped"):
+        wanted["replicas"] = deployment["spec"]["replicas"] if deployment and "keeps-running" in BUGS else 0
     if not deployment:
         pod = {"containers": [{"name": "db", "image": wanted["image"], "imagePullPolicy": "Always"}], "nodeSelector": wanted["nodeSelector"]}
         template = {"metadata": {"labels": {"app": name}}, "spec": pod}
@@ -30,7 +32,9 @@ def reconcile(database: Json) -> None:
         send("POST", DEPLOYMENTS, {"metadata": {"name": name}, "spec": spec})
         return
     is_ready = deployment.get("status", {}).get("readyReplicas", 0) >= deployment["spec"]["replicas"]
-    status = {"image": wanted["image"], "phase": "Ready" if is_ready else "Progressing"}
+    status: Json = {"image": wanted["image"], "phase": "Ready" if is_ready else "Progressing"}
+    if not deployment["spec"]["replicas"] and wanted.get("stopped"):
+        status["conditions"] = [{"type": "Ready", "status": "False", "reason": "Stopped"}]
     changes = dict(wanted)
     if "keeps-selector" in BUGS:
         del changes["nodeSelector"]

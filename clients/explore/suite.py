@@ -430,6 +430,21 @@ def test_an_edit_finds_its_resource_among_namesakes(work: Path) -> None:
 
 
 @long
+def test_an_ignored_switch_is_no_result_although_a_new_cluster_is_not_ready(work: Path) -> None:
+    arguments = [with_switches(work, "stopped"), "--oracle=history", "--edits=2", "small.yaml"]
+    expect(explore(work, 2, *arguments, "--operator=./rollouts.py keeps-running").stderr, "may ignore", "spec.replicas: 1 instead of 0")
+    explore(work, 0, *arguments, "--operator=./rollouts.py")
+
+
+def test_the_password_of_a_projects_manager_is_masked(work: Path) -> None:
+    variable = '{name: manager, env: [{name: DB_PASSWORD, value: Zq8kLm3vXw91}]}'
+    deployment = f"{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: manager}}, spec: {{template: {{spec: {{containers: [{variable}]}}}}}}}}"
+    kustomize = f'case $2 in */default) echo "{deployment}" ;; *) cat "$2/built.yaml" ;; esac'
+    result = explore_project(work, 2, {}, '--operator=echo "login with $DB_PASSWORD"; false', kustomize=kustomize)
+    expect(result.stderr, "login with ***")
+
+
+@long
 def test_the_item_that_an_edit_adds_is_edited_by_another(work: Path) -> None:
     crd = with_field(work, "users: {type: array, items: {type: object, properties: {name: {type: string}, admin: {type: boolean}}}}")
     report = json.loads(explore(work, 0, crd, "--operator=./settings.py", "--edits=2", "small.yaml", "-ojson").stdout)

@@ -16,7 +16,7 @@ use crate::rig::{
     self, Activity, Calls, Certificate, Cluster, Endpoint, Environment, LogWatch, Process, StepError, Template, Topic,
     User, Watches, Write,
 };
-use crate::scenario::{Action, Scenario, Step};
+use crate::scenario::{Action, Manifest, Scenario, Step};
 use crate::state::{Baseline, Checkpoint, Id, Object, Passwords, Rules, Symptom, mask_paths};
 use crate::{Checks, Error, Timing, inputs, workloads};
 use confidential::Redactor;
@@ -49,6 +49,8 @@ pub(crate) struct Runner<'a> {
     pub earlier_version: Option<String>,
     pub checks: &'a Checks,
     pub setup: Vec<Action>,
+    /// The Deployment of a project's manager. No cluster gets it, but its settings reach the operator.
+    pub manager: Option<Manifest>,
     /// Has the literals of all the user's steps, so that runs of different steps can be compared.
     pub rules: Rules,
     /// Present if the webhooks of the setup are routed to the operator.
@@ -336,8 +338,8 @@ impl Run<'_> {
     async fn execute(&mut self, hold: Hold, purpose: Purpose<'_>) -> Result<(), Stop> {
         // A generated edit has only made-up values, and the schema of a CRD has none.
         let given = self.runner.setup.iter().chain(self.actions).filter(|action| action.changes.is_empty());
-        for manifest in given.flat_map(|action| &action.manifests).filter(|it| it.id.kind != "CustomResourceDefinition")
-        {
+        let manifests = given.flat_map(|action| &action.manifests).chain(&self.runner.manager);
+        for manifest in manifests.filter(|it| it.id.kind != "CustomResourceDefinition") {
             rig::note_inline(&mut self.cluster.interceptor.state().journal.secrets, &manifest.settings());
         }
         // The built-in controllers first create the nodes and the default ServiceAccounts.

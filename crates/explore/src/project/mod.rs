@@ -36,7 +36,8 @@ pub(crate) struct Project {
     groups: BTreeSet<String>,
     /// The kinds that have a controller according to `PROJECT`.
     pub controlled_kinds: BTreeSet<String>,
-    deployment: Manifest,
+    /// The manager's Deployment.
+    pub deployment: Manifest,
     /// Warnings about the objects that do not come from the kustomizations.
     warnings: Vec<String>,
 }

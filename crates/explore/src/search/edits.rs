@@ -10,7 +10,7 @@ use crate::reference;
 use crate::report::last_error;
 use crate::rig::{Rejection, declared_credentials};
 use crate::scenario::{Action, Manifest, Sequence, Step};
-use crate::state::{Checkpoint, Id, Object, is_within};
+use crate::state::{Checkpoint, Id, Object, Symptom, is_within};
 use crate::verdict::edit_shortfall;
 use crate::{Coverage, Error, Limit, evidence, inputs, shortcoming, workloads};
 use std::collections::BTreeSet;
@@ -404,20 +404,52 @@ impl History<'_> {
         Ok(())
     }
 
+    /// Records a doubt about a difference from a new cluster that reports a problem after an edit which the CRD offers. That
+    /// report can be the right result, as for a stopped resource, and not a sign that the operator has given up.
+    fn doubt_difference(
+        &self,
+        case: &Case,
+        actions: &[Action],
+        run: &Recording,
+        difference: &Symptom,
+    ) -> Result<(), Error> {
+        let edit = case.candidate.edit.as_ref().filter(|_| case.candidate.is_offered && !case.is_guess());
+        let (Some(edit), Some(fresh)) = (edit, self.state_when_new(actions)?) else { return Ok(()) };
+        let [before, after] = [actions.len() - 1, actions.len()].map(|step| &run.checkpoints[step]);
+        let is_reported = !evidence::problems(after).is_subset(&evidence::problems(before));
+        // An operator needs nothing further for a part that is switched off, so it has no reason to stop halfway.
+        let switches_off = edit.value.as_ref().is_none_or(|value| *value == false);
+        let is_child = |id: &Id| run.has_written(id) && !actions.iter().any(|action| action.declares(id));
+        if !is_reported || switches_off && fresh.objects.iter().any(|object| is_child(&object.id)) {
+            let message = format!(
+                "the operator may ignore `{}`: unlike in a new cluster, whose status reports a problem, {difference}",
+                actions[actions.len() - 1]
+            );
+            self.search.doubt(Some(Limit::Unverified), message);
+        }
+        Ok(())
+    }
+
     /// Deletes the resources after an edit, which may have added a finalizer or an object without an owner, or after
     /// its revert.
     fn try_deletion(&self, case: &Case, reverts: bool) -> Result<(), Error> {
         let mut edited = Sequence::new(self.steps(case)?, 0);
         edited.actions.extend(reverts.then(|| edited.actions[case.sample].clone()));
-        let is_prevented = case.candidate.edit.as_ref().is_some_and(Edit::prevents_deletion);
-        let Some(Sequence { actions, .. }) = edited.with_deletion().filter(|_| !is_prevented) else { return Ok(()) };
+        let edit = case.candidate.edit.as_ref();
+        let Some(Sequence { actions, .. }) = edited.with_deletion().filter(|_| !edit.is_some_and(Edit::pauses)) else {
+            return Ok(());
+        };
         if self.is_late() {
             self.search.warn("not every edit was followed by a deletion; raise --time".to_owned());
             return Ok(());
         }
         let run = self.run(&actions)?;
         let completed = run.checkpoints.len();
-        // The edit may have switched on a protection against deletion, which rejects the step.
+        // The edit may have switched on a protection against deletion, which keeps a finalizer or rejects the step.
+        let mut remaining = run.checkpoints.last().into_iter().flat_map(|state| &state.objects);
+        if edit.is_some_and(Edit::prevents_deletion) && remaining.any(|object| object.is_terminating()) {
+            return Ok(());
+        }
         if let Some(symptom) = run.symptoms.first().filter(|symptom| !symptom.is_rejected_step()) {
             if self.confirm(&actions[..completed], &run, symptom)? {
                 self.cover(&case.candidate, Coverage::Finding);
@@ -488,7 +520,7 @@ impl History<'_> {
                 Some(Judgement::Right) => {}
                 Some(Judgement::Finding) => return Ok((Coverage::Finding, right_steps)),
                 Some(Judgement::Inconclusive) => coverage = Coverage::Inconclusive,
-                Some(Judgement::Impossible(Failure { symptoms, unresolved, .. })) => {
+                Some(Judgement::Impossible(Failure { symptoms, unresolved, difference, .. })) => {
                     if self.confirm_in_new_cluster(&actions[..step], run, &symptoms)? {
                         return Ok((Coverage::Finding, 0));
                     }
@@ -496,6 +528,7 @@ impl History<'_> {
                     self.search.note_rejections(&inputs::fresh(&actions[..step]), &unresolved, shared);
                     if step == edit_step {
                         self.doubt_ignored_edit(case, &actions[..step], run)?;
+                        difference.iter().try_for_each(|it| self.doubt_difference(case, &actions[..step], run, it))?;
                     }
                     // The revert must still repair what the edit has broken.
                     coverage = Coverage::Inconclusive;

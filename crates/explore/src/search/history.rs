@@ -76,6 +76,25 @@ pub(super) struct Failure {
     pub is_idle: bool,
     /// The last state that the cluster has reached.
     pub state: Option<Arc<Checkpoint>>,
+    /// If the cluster only reports a new problem, the worst difference from it outside a status.
+    pub difference: Option<Symptom>,
+}
+
+impl Failure {
+    /// Returns how the state after some steps differs in its objects or their replicas from this cluster, if only its status
+    /// shows the failure. One cluster cannot tell which other values are random.
+    fn structural_difference(&self, actions: &[Action], run: &Recording) -> Option<Symptom> {
+        let is_paused = actions.last().is_some_and(|last| last.edits.iter().any(Edit::pauses));
+        let is_only_reported = self.symptoms.is_empty() && self.unresolved.is_empty() && !self.is_idle && !is_paused;
+        let fresh = self.state.as_deref().filter(|fresh| is_only_reported && !has_unready_pods(fresh))?;
+        let state = &run.checkpoints[actions.len()];
+        let mut differences = Baseline::new(&[std::slice::from_ref(fresh)], None).differences(state);
+        differences.retain(|difference| match difference {
+            Symptom::Field { field, .. } => field == "spec.replicas",
+            other => other.surplus().is_some_and(|(object, _)| !leaks::has_hash(&object.name)),
+        });
+        differences::classify(actions, state, &run.written(), differences).wrong.into_iter().next()
+    }
 }
 
 pub(super) enum Comparison {
@@ -249,7 +268,8 @@ impl<'a> History<'a> {
                 let is_idle = shortcoming::is_idle(sample.course());
                 let Recording { symptoms, unresolved, mut checkpoints, .. } = sample;
                 let state = checkpoints.pop().map(Arc::new);
-                fresh.failure = Some(Failure { symptoms, unresolved, is_independent_of_pods, is_idle, state });
+                fresh.failure =
+                    Some(Failure { symptoms, unresolved, is_independent_of_pods, is_idle, state, difference: None });
             }
         }
         Ok(fresh.clone())
@@ -308,7 +328,9 @@ impl<'a> History<'a> {
         };
         let Some(mut differences) = fresh.differences(&reference::with_past_jobs(run, actions.len(), is_comparable))
         else {
-            return Ok(Comparison::Impossible(fresh.failure.unwrap_or_default()));
+            let failure = fresh.failure.unwrap_or_default();
+            let difference = failure.structural_difference(actions, run);
+            return Ok(Comparison::Impossible(Failure { difference, ..failure }));
         };
         let has_surplus = differences.iter().any(|difference| difference.surplus().is_some());
         let removals = if has_surplus { self.after_removals(actions, run, samples)? } else { Vec::new() };
@@ -334,7 +356,8 @@ impl<'a> History<'a> {
         // A resource that is paused from the start never gets the objects that it keeps in an existing cluster.
         let is_paused = has_surplus && actions.last().is_some_and(|last| last.edits.iter().any(Edit::pauses));
         if !wrong.is_empty() && (has_new_problem || is_stalled || is_paused) {
-            return Ok(Comparison::Impossible(Failure::default()));
+            let difference = wrong.into_iter().find(|it| !it.is_in_status() && !is_stalled && !is_paused);
+            return Ok(Comparison::Impossible(Failure { difference, ..Failure::default() }));
         }
         let is_unproved = |difference: &Symptom| self.search.is_unproved(difference, state, &fresh.states);
         let (unproved, wrong): (Vec<_>, Vec<_>) = wrong.into_iter().partition(is_unproved);

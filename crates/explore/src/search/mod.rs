@@ -143,6 +143,11 @@ fn prepare<'a>(
     forget_ignored_namespaces(&setup, &mut actions);
     let products = project.as_ref().map(|project| project.products(&setup, &actions)).unwrap_or_default();
     let controlled_kinds = project.as_ref().map(|project| project.controlled_kinds.clone()).unwrap_or_default();
+    let manager = project.as_ref().map(|project| project.deployment.clone());
+    let is_sampled = |kind: &&String| actions.iter().flat_map(|it| &it.manifests).any(|it| it.id.kind == **kind);
+    for kind in controlled_kinds.iter().filter(|kind| !is_sampled(kind) && checks.uses_samples(scenario)) {
+        outcome.report.warnings.insert(format!("the kind {kind} has a controller but no sample, so it gets no steps"));
+    }
     let certificate = (checks.webhooks || checks.project).then(|| Certificate::issue(&setup));
     let certificate = certificate.transpose().map_err(Error::Rig)?;
     let mut completed = scenario.clone();
@@ -182,6 +187,7 @@ fn prepare<'a>(
         earlier_version,
         checks,
         setup,
+        manager,
         certificate,
         variables,
         products,
