@@ -85,6 +85,8 @@ pub(crate) struct Deployer {
     pub paths: Vec<PathBuf>,
     /// The URL, the revision and the settings of each source that the checkout stands for, with each path that is read there.
     pub revisions: BTreeSet<(String, String)>,
+    /// The URL and the revision of those sources that do not follow the default branch.
+    pub pins: BTreeSet<(String, String)>,
     /// The deploying object, followed by the sources, the ConfigMaps and the Secrets that it refers to.
     pub settings: Vec<Manifest>,
     /// The objects that its previous settings yield from the current files, if those settings differ.
@@ -168,6 +170,12 @@ impl Deployer {
         let [before, after] = [self, new].map(|it| BTreeSet::from_iter(it.revisions.iter().map(|(source, _)| source)));
         removed.iter().any(|(old, _)| added.iter().any(|(new, _)| old != new))
             || before != after && !before.is_empty() && !after.is_empty() && (shares_values(self) || shares_values(new))
+    }
+
+    /// Returns whether its files come from another revision than its own settings, so that a merge need not bring both.
+    pub fn lags_behind_settings(&self) -> bool {
+        let mut ancestors = self.lineage().skip(1).filter(|ancestor| !ancestor.paths.is_empty());
+        ancestors.next().map_or(!self.pins.is_empty(), |parent| !self.pins.is_subset(&parent.pins))
     }
 
     /// Returns whether it has read a file, or the chart that contains it.

@@ -134,6 +134,7 @@ pub(super) fn assemble(
             deployer.doubt = doubt_of_declaration;
         }
         let needed = Vec::from_iter(node.build.source_paths.iter().map(|source| super::paths::within(&source.path)));
+        deployer.pins.extend(node.build.source_paths.iter().filter_map(|path| path.pin()));
         let revisions = source_paths::report(&mut node.build, &paths, context);
         if context.sources.reviews {
             deployer.revisions.extend(revisions);

@@ -46,6 +46,13 @@ pub(super) struct SourcePath {
     pub missing: Option<Finding>,
 }
 
+impl SourcePath {
+    /// Returns the URL and the revision of its source, unless that follows the default branch.
+    pub fn pin(&self) -> Option<(String, String)> {
+        (!self.source.revision.is_empty()).then(|| (self.source.url.clone(), self.source.revision.clone()))
+    }
+}
+
 impl GitSource {
     /// `file` is any file of the checkout.
     pub fn new(url: &str, revision: &str, file: &str, names: &Names) -> Self {

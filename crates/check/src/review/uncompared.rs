@@ -221,6 +221,12 @@ fn of_previous<'a>(
     if old.is_repointed_by(new) {
         return Some(affecting("the URL, the revision or the files of its source", may_delete));
     }
+    let is_input = |file: &Path| (old.has_read(file) || new.has_read(file)) && !is_documentation(file);
+    if new.lags_behind_settings() && !old.has_settings_of(new) && edits.files.iter().any(|(file, _)| is_input(file)) {
+        let subject =
+            "both its settings and its files, but its source follows another revision, which may lack the new files";
+        return Some(affecting(subject, may_delete));
+    }
     // The pairing takes both for one cluster, so that it hides no deletion.
     let is_respelled = names[0].is_empty() != names[1].is_empty() && old.site != new.site;
     is_respelled

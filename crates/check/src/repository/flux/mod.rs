@@ -37,8 +37,9 @@ use std::path::{Path, PathBuf};
 /// The name of the source that Flux's bootstrap and its operator create for the cluster's own repository.
 pub(super) const OWN_SOURCE: &str = "flux-system";
 
-/// The fields of a source that decide which files it has, apart from its location and `ignore`.
-const SELECTING: [&str; 4] = ["include", "layerSelector", "recurseSubmodules", "sparseCheckout"];
+/// The fields of a source that decide which files it has, apart from its URL, its revision and `ignore`.
+const SELECTING: [&str; 7] =
+    ["bucketName", "endpoint", "include", "layerSelector", "prefix", "recurseSubmodules", "sparseCheckout"];
 
 /// The fields that refer to a source.
 const SOURCES: [&[&str]; 3] = [&["spec", "sourceRef"], &["spec", "chartRef"], &["spec", "chart", "spec", "sourceRef"]];
@@ -105,6 +106,8 @@ fn git_source(source_ref: &Value, user: &Manifest, references: &References, name
     let git = GitSource::new(text(source, &["spec", "url"]), revision, user.file(), names);
     let mismatch = git.mismatch.filter(|_| name != OWN_SOURCE);
     let mut settings = Vec::from_iter(SELECTING.iter().filter_map(|key| source.at(&["spec", key])).cloned());
+    // Only its name identifies a source that is not among the files.
+    settings.extend(source.is_null().then(|| wanted.join("/").into()));
     for included in list(source, &["spec", "include"]) {
         let name = text(included, &["repository", "name"]);
         let copies = references.closest(["GitRepository", source.namespace(), name], user);

@@ -177,3 +177,39 @@ fn a_renamed_cluster_keeps_its_own_previous_settings() {
         assert_eq!(severities(&report, "this change never arrives").len(), stuck, "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn new_settings_can_meet_the_files_of_a_pinned_source() {
+    for (revision, edits_files, is_unknown) in
+        [("production", true, true), ("production", false, false), ("main", true, false)]
+    {
+        let with = |options: &str| {
+            APPLICATION.replace("path: apps", &format!("path: apps, targetRevision: {revision}{options}"))
+        };
+        let [old, new] = [
+            with(", kustomize: {namePrefix: a-}"),
+            with(if edits_files { "" } else { ", kustomize: {namePrefix: a-, images: [a:1]}" }),
+        ];
+        let list = format!("{{resources: [a.yaml], {}}}", if edits_files { "namePrefix: a-" } else { "" });
+        let files =
+            [("shop.yaml", &*old), ("apps/a.yaml", CLAIM), ("apps/kustomization.yaml", "{resources: [a.yaml], }")];
+        let report = review(&files, &[("shop.yaml", &new), ("apps/kustomization.yaml", &list)]);
+        expect(&report, "its source follows another revision", is_unknown);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn another_bucket_or_undeclared_source_may_have_other_files() {
+    let bucket =
+        "{apiVersion: source.toolkit.fluxcd.io/v1, kind: Bucket, metadata: {name: flux-system, namespace: shop},
+        spec: {interval: 1h, endpoint: s3.example, bucketName: prod}}";
+    let of_bucket = format!("{}---\n{bucket}", FLUX.replace("GitRepository", "Bucket"));
+    for (old, from, to) in
+        [(&*of_bucket, "bucketName: prod", "bucketName: test"), (FLUX, "GitRepository", "OCIRepository")]
+    {
+        let report = review(&[("flux.yaml", old), ("apps/a.yaml", CLAIM)], &[("flux.yaml", &old.replace(from, to))]);
+        assert_eq!(severities(&report, "the files of its source"), ["warning"], "{report}");
+    }
+}
