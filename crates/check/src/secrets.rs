@@ -3,7 +3,7 @@
 use crate::field;
 use crate::finding::Finding;
 use crate::input::origin::{Origin, scalar_text};
-use crate::input::{Manifest, is_crd, type_of};
+use crate::input::{Manifest, is_crd, is_namespaced, type_of};
 use crate::repository::data;
 use crate::repository::fields::{entries, nodes, text};
 use crate::review::Change;
@@ -44,7 +44,7 @@ pub(crate) struct Secrets {
     keys: HashSet<String>,
     /// The names of the variables within values. Such a name can be a part of a password.
     variables: HashSet<String>,
-    /// The credentials in other objects than Secrets, by their fields. They are masked in the findings about those fields.
+    /// The credentials in custom resources, by their fields. They are masked in the findings about those fields.
     fields: BTreeSet<(String, String)>,
     /// The keys of the objects. A report has them in the paths of fields.
     path_steps: HashSet<String>,
@@ -136,8 +136,8 @@ impl Secrets {
             steps.extend(fields.map(|(key, _)| key));
         }
         let path_steps = steps.into_iter().map(str::to_owned).collect();
-        let objects = manifests.iter().map(|it| &it.value).filter(|object| !is_crd(object));
-        let fields = objects.flat_map(crate::credentials::in_fields).collect();
+        let resources = manifests.iter().map(|it| &it.value).filter(|object| is_namespaced(object).is_none());
+        let fields = resources.flat_map(crate::credentials::in_fields).collect();
         let (runs, redactor) = Default::default();
         Secrets { values, words, keys, variables, fields, path_steps, vocabulary, runs, redactor }
     }

@@ -77,7 +77,7 @@ pub(super) struct Failure {
     /// The last state that the cluster has reached.
     pub state: Option<Arc<Checkpoint>>,
     /// If the cluster only reports a new problem, the worst difference from it outside a status.
-    pub difference: Option<Symptom>,
+    pub difference: Option<Box<Symptom>>,
 }
 
 impl Failure {
@@ -329,7 +329,7 @@ impl<'a> History<'a> {
         let Some(mut differences) = fresh.differences(&reference::with_past_jobs(run, actions.len(), is_comparable))
         else {
             let failure = fresh.failure.unwrap_or_default();
-            let difference = failure.structural_difference(actions, run);
+            let difference = failure.structural_difference(actions, run).map(Box::new);
             return Ok(Comparison::Impossible(Failure { difference, ..failure }));
         };
         let has_surplus = differences.iter().any(|difference| difference.surplus().is_some());
@@ -356,7 +356,7 @@ impl<'a> History<'a> {
         // A resource that is paused from the start never gets the objects that it keeps in an existing cluster.
         let is_paused = has_surplus && actions.last().is_some_and(|last| last.edits.iter().any(Edit::pauses));
         if !wrong.is_empty() && (has_new_problem || is_stalled || is_paused) {
-            let difference = wrong.into_iter().find(|it| !it.is_in_status() && !is_stalled && !is_paused);
+            let difference = wrong.into_iter().find(|it| !it.is_in_status() && !is_stalled && !is_paused).map(Box::new);
             return Ok(Comparison::Impossible(Failure { difference, ..Failure::default() }));
         }
         let is_unproved = |difference: &Symptom| self.search.is_unproved(difference, state, &fresh.states);

@@ -99,15 +99,15 @@ pub(super) fn sources_of<'r>(user: &Manifest, references: &'r References) -> Vec
 
 /// Identifies the source that `user` refers to.
 fn git_source(source_ref: &Value, user: &Manifest, references: &References, names: &Names) -> GitSource {
-    let wanted @ [_, _, name] = reference(source_ref, user.value.namespace());
+    let wanted @ [kind, _, name] = reference(source_ref, user.value.namespace());
     let source = references.closest(wanted, user).pop().map_or(&Value::Null, |source| &source.value);
     let precedence = ["commit", "digest", "name", "semver", "tag", "branch"];
     let revision = precedence.iter().find_map(|key| given(source, &["spec", "ref", key])).unwrap_or_default();
     let git = GitSource::new(text(source, &["spec", "url"]), revision, user.file(), names);
     let mismatch = git.mismatch.filter(|_| name != OWN_SOURCE);
     let mut settings = Vec::from_iter(SELECTING.iter().filter_map(|key| source.at(&["spec", key])).cloned());
-    // Only its name identifies a source that is not among the files.
-    settings.extend(source.is_null().then(|| wanted.join("/").into()));
+    // Only the reference identifies a source that is not among the files. Its namespace may be that of any parent.
+    settings.extend(source.is_null().then(|| format!("{kind}/{name}").into()));
     for included in list(source, &["spec", "include"]) {
         let name = text(included, &["repository", "name"]);
         let copies = references.closest(["GitRepository", source.namespace(), name], user);
