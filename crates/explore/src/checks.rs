@@ -36,7 +36,10 @@ pub struct Checks {
     /// The number of edits to generate from the CRDs. A replay file has the edit itself instead.
     #[serde(skip)]
     pub edits: usize,
-    /// The seed that selects the edits.
+    /// The number of perturbations to select, apart from upgrades. Without one, all are selected.
+    #[serde(skip)]
+    pub perturbations: Option<usize>,
+    /// The seed that selects the edits, and the perturbations among those of equal rank.
     #[serde(skip)]
     pub seed: u64,
 }
@@ -59,8 +62,8 @@ impl Checks {
 
     /// Decides which oracles an exploration gets. `recorded` is the strictness of its replay file.
     pub(crate) fn strictness(&self, recorded: Option<Strictness>) -> Strictness {
-        // Accepting a limit restores an earlier pass, and a seed alone has no effect.
-        let additions = Checks { accept: BTreeSet::new(), seed: 0, ..self.clone() };
+        // Accepting a limit restores an earlier pass, and neither a seed nor a selection adds a check.
+        let additions = Checks { accept: BTreeSet::new(), perturbations: None, seed: 0, ..self.clone() };
         if additions == Checks::default() { recorded.unwrap_or(Strictness::Lenient) } else { Strictness::Strict }
     }
 }

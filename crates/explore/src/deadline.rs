@@ -4,7 +4,7 @@ use crate::Error;
 use crate::error::OutOfTime;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The time limit and the signal that end an exploration.
 pub(crate) struct Deadline<'a> {
@@ -15,6 +15,11 @@ pub(crate) struct Deadline<'a> {
 impl Deadline<'_> {
     pub fn new(time: Option<Instant>, is_interrupted: &AtomicBool) -> Deadline<'_> {
         Deadline { time: Mutex::new(time), is_interrupted }
+    }
+
+    /// Replaces the time limit with one that starts now.
+    pub fn restart(&self, time: Duration) {
+        *self.time.lock() = Instant::now().checked_add(time);
     }
 
     /// Removes the time limit. A signal still ends the exploration.

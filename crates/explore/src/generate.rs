@@ -334,14 +334,18 @@ impl Walk<'_> {
         value.filter(|value| value != current)
     }
 
-    /// Hashes a text with the seed. The result is the same on every platform and in every release.
     fn random(&self, text: &str) -> u64 {
-        let mut hasher = FnvHasher::default();
-        hasher.write(&self.seed.to_le_bytes());
-        hasher.write(text.as_bytes());
-        // The high bits of FNV-1a are better mixed.
-        hasher.finish() >> 16
+        random(self.seed, text)
     }
+}
+
+/// Hashes a text with a seed. The result is the same on every platform and in every release.
+pub(crate) fn random(seed: u64, text: &str) -> u64 {
+    let mut hasher = FnvHasher::default();
+    hasher.write(&seed.to_le_bytes());
+    hasher.write(text.as_bytes());
+    // The high bits of FNV-1a are better mixed.
+    hasher.finish() >> 16
 }
 
 /// Returns the value of a field in the sample, or else its default.

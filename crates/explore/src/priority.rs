@@ -1,19 +1,22 @@
-//! Orders the perturbations of an exploration with generated edits, which plans far more than `--time` allows.
+//! Orders the planned perturbations, and selects those that a pass requires.
 
+use crate::generate::random;
 use crate::perturbation::{Fault, Perturbation};
 use crate::plan::Rank;
 use crate::scenario::{Action, Sequence};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fmt;
+use std::mem::discriminant;
 
 /// How far a perturbation is postponed for each earlier one that probably tests the same code.
 const REPETITION: Rank = 2;
-/// Puts the extra perturbations, apart from the most promising ones, after those that a pass needs.
+/// Puts the extra perturbations, apart from the most promising ones, after all others.
 const POSTPONED: Rank = 1 << 20;
 
 /// A perturbation of some steps, with the rank that its plan gives it.
 pub(crate) struct Planned<'a> {
     pub rank: Rank,
-    /// Whether a pass does not need it.
+    /// Whether its step is a further edit or sample, which gets only the essential faults.
     pub is_extra: bool,
     /// Whether the operator writes another object after the write that gets the fault.
     pub is_partial: bool,
@@ -25,6 +28,26 @@ impl Planned<'_> {
     fn is_edit(&self, step: usize) -> bool {
         self.actions.get(step.wrapping_sub(1)).is_some_and(|action| !action.edits.is_empty())
     }
+}
+
+impl fmt::Display for Planned<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of `{}`", self.perturbation, Sequence::describe(self.actions))
+    }
+}
+
+/// Returns the positions of the perturbations that run, and that a pass requires: every upgrade, and at most `limit`
+/// others. The best one of each type of fault comes first, then the lowest ranks, and the seed decides among equals.
+///
+/// No other perturbation runs, even if time remains, because its finding would depend on the speed of the machine.
+pub(crate) fn select(planned: &[Planned<'_>], limit: usize, seed: u64) -> BTreeSet<usize> {
+    let fault = |index: &usize| &planned[*index].perturbation.fault;
+    let (upgrades, mut others): (Vec<_>, Vec<_>) =
+        (0..planned.len()).partition(|index| matches!(fault(index), Fault::Upgrade {}));
+    others.sort_by_cached_key(|index| (planned[*index].rank, random(seed, &planned[*index].to_string())));
+    let mut types = HashSet::new();
+    let (best, rest): (Vec<_>, Vec<_>) = others.into_iter().partition(|index| types.insert(discriminant(fault(index))));
+    best.into_iter().chain(rest).take(limit).chain(upgrades).collect()
 }
 
 /// Returns a new rank for each perturbation, so that every case is tried once before any is tried in another variant.
@@ -116,6 +139,40 @@ mod tests {
         Fault::Crash { write: Point { verb: "create".into(), resource: "secrets".into(), object, nth: 1 } }
     }
 
+    /// Returns the selected ones of some ranked faults, in the order of their descriptions.
+    fn selected(faults: &[(Rank, Fault)], limit: usize, seed: u64) -> Vec<Fault> {
+        let perturbation = |fault: &Fault| Perturbation { step: 1, fault: fault.clone(), early_step: false };
+        let perturbations = Vec::from_iter(faults.iter().map(|(rank, fault)| (*rank, perturbation(fault))));
+        let planned = perturbations.iter().map(|(rank, perturbation)| Planned {
+            rank: *rank,
+            is_extra: false,
+            is_partial: false,
+            actions: &[],
+            perturbation,
+        });
+        let positions = select(&Vec::from_iter(planned), limit, seed);
+        let mut selected = Vec::from_iter(positions.into_iter().map(|index| faults[index].1.clone()));
+        selected.sort_by_key(|fault| format!("{fault:?}"));
+        selected
+    }
+
+    #[test]
+    fn the_selection_has_every_upgrade_and_each_type_of_fault() {
+        let faults =
+            [(1, crash("b")), (0, crash("a")), (2, crash("c")), (9, Fault::Downtime {}), (9, Fault::Upgrade {})];
+        assert_eq!(selected(&faults, 1, 0), [crash("a"), Fault::Upgrade {}]);
+        assert_eq!(selected(&faults, 3, 0), [crash("a"), crash("b"), Fault::Downtime {}, Fault::Upgrade {}]);
+        assert_eq!(selected(&faults, usize::MAX, 0).len(), faults.len());
+    }
+
+    #[test]
+    fn the_seed_selects_among_equal_ranks_and_their_order_does_not() {
+        let faults = Vec::from_iter(('a'..='z').map(|name| (0, crash(&name.to_string()))));
+        let reversed = Vec::from_iter(faults.iter().rev().cloned());
+        assert_eq!(selected(&faults, 5, 0), selected(&reversed, 5, 0));
+        assert_ne!(selected(&faults, 5, 0), selected(&faults, 5, 1));
+    }
+
     #[test]
     fn each_object_gets_a_crash_before_any_gets_a_second_one() {
         let faults = vec![(1, 0, crash("db-0")), (1, 1, crash("db-1")), (1, 2, crash("tls")), (3, 0, crash("tls"))];
@@ -123,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_most_promising_extra_perturbations_precede_the_needed_ones() {
+    fn only_the_most_promising_extra_perturbations_precede_the_others() {
         let ranks = reranked(vec![(4, 0, crash("db-0")), (4, 1, crash("db-1")), (1, 9, Fault::Downtime {})]);
         assert!(ranks[0] < ranks[2] && ranks[2] < ranks[1], "{ranks:?}");
     }

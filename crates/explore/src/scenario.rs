@@ -358,8 +358,7 @@ pub(crate) struct Sequence {
     pub actions: Vec<Action>,
     /// The first step that no earlier sequence has in this place.
     pub first_new: usize,
-    /// The first step whose faults are extra: it gets only crashes, failed writes, restarts and deleted children, as far as
-    /// the time allows.
+    /// The first step whose faults are extra: it gets only crashes, failed writes, restarts and deleted children.
     pub first_extra: Option<usize>,
     /// Whether the new steps apply further samples of a project, which have to work like the given steps.
     pub adds_sample: bool,
@@ -390,7 +389,7 @@ impl Sequence {
         self.actions.splice(place..place, samples);
     }
 
-    /// Returns whether a pass needs no fault from a step on.
+    /// Returns whether a step gets only the essential faults.
     pub fn is_extra(&self, step: usize) -> bool {
         self.first_extra.is_some_and(|first| step >= first)
     }

@@ -21,6 +21,8 @@ pub struct Outcome {
     pub hints: BTreeSet<String>,
     /// The fields of the custom resources, as `KIND:FIELD`, if edits were generated.
     pub fields: BTreeMap<String, Coverage>,
+    /// The perturbations that `--perturbations` has left out. They do not count as planned.
+    pub unselected: Vec<String>,
     /// Whether a signal or an error has ended the exploration, so that the remaining work did not depend on the time.
     #[serde(skip)]
     pub has_ended_early: bool,
@@ -59,7 +61,7 @@ pub enum Limit {
     Unstable,
     /// A divergence has occurred once and did not repeat, or no time was left to repeat it.
     Unrepeated,
-    /// Most of the work was not done in time, or was inconclusive.
+    /// Some of the selected work was not done in time, or most of it was inconclusive.
     Incomplete,
     /// The operator shows no work, no longer does that of a replay, or its state cannot be compared with a new cluster.
     MissingWork,
@@ -75,7 +77,7 @@ pub enum Limit {
 pub enum Coverage {
     /// No other value that the schema allows could be generated.
     NoValue,
-    /// The edit was not selected, or no time was left.
+    /// The edit was not selected, or the exploration has ended before it.
     Untried,
     /// Validation or admission has rejected the edit.
     Rejected,
@@ -113,7 +115,7 @@ impl Outcome {
         for texts in [&mut self.hints, &mut report.warnings, &mut report.masked] {
             *texts = texts.iter().map(|text| mask(text)).collect();
         }
-        report.inapplicable.iter_mut().for_each(|text| *text = mask(text));
+        report.inapplicable.iter_mut().chain(&mut self.unselected).for_each(|text| *text = mask(text));
         let doubts = mem::take(&mut self.doubts).into_iter();
         self.doubts = doubts.map(|doubt| Doubt { message: mask(&doubt.message), ..doubt }).collect();
         report.findings.iter_mut().try_for_each(|finding| finding.mask(passwords, secrets))
@@ -143,27 +145,21 @@ pub(crate) fn missing_work(evidence: Evidence, checks: &Checks, is_replay: bool)
     Some(Doubt { limit: Some(Limit::MissingWork), message })
 }
 
-/// The numbers of the perturbations that count neither for a pass nor against it.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Extras {
-    pub tested: usize,
-    pub not_run: usize,
-}
-
-/// Returns the doubt that follows from the numbers of perturbations.
-///
-/// A wrong state has to last for `--patience`, so the `unfinished` perturbations are the likeliest to have a finding.
-pub(crate) fn shortfall(report: &Report, extras: Extras, unfinished: usize) -> Option<Doubt> {
+/// Returns the doubt that follows from the numbers of perturbations. A pass requires each selected one, because any that
+/// the time has left out may have a finding on a faster machine.
+pub(crate) fn shortfall(report: &Report) -> Option<Doubt> {
     let Report { tested, not_run, planned, .. } = *report;
     let (limit, message) = if tested == 0 && not_run > 0 {
         (None, "no perturbation was tested; raise --time".to_owned())
     } else if tested == 0 || tested < report.inapplicable.len() / 2 {
         let message = "most perturbations could not be injected, because the runs do not repeat; try a longer --settle";
         (None, message.to_owned())
-    } else if tested.saturating_sub(extras.tested) < not_run.saturating_sub(extras.not_run) {
-        (Some(Limit::Incomplete), format!("only {tested} of {planned} perturbations were tested; raise --time"))
-    } else if unfinished > 0 {
-        (Some(Limit::Incomplete), format!("{unfinished} of the started perturbations did not finish; raise --time"))
+    } else if not_run > 0 {
+        let remedy = "raise --time, or select fewer with --perturbations";
+        (
+            Some(Limit::Incomplete),
+            format!("--time ended before {not_run} of {planned} perturbations were tested; {remedy}"),
+        )
     } else {
         return None;
     };
@@ -174,16 +170,10 @@ pub(crate) fn shortfall(report: &Report, extras: Extras, unfinished: usize) -> O
 pub(crate) fn edit_shortfall(results: &[Coverage]) -> Option<Doubt> {
     let count = |coverage| results.iter().filter(|result| **result == coverage).count();
     let wanted = results.len() - count(Coverage::Rejected);
-    let tried = wanted - count(Coverage::Untried);
-    let compared = tried - count(Coverage::Inconclusive);
-    let message = if tried * 2 < wanted {
-        format!("only {tried} of {wanted} edits were tried; raise --time")
-    } else if compared * 2 < wanted {
-        format!("only {compared} of {wanted} edits were conclusive; try another --seed, or pass edits as steps")
-    } else {
-        return None;
-    };
-    Some(Doubt { limit: Some(Limit::Incomplete), message })
+    let compared = wanted - count(Coverage::Inconclusive);
+    let message =
+        format!("only {compared} of {wanted} edits were conclusive; try another --seed, or pass edits as steps");
+    (compared * 2 < wanted).then_some(Doubt { limit: Some(Limit::Incomplete), message })
 }
 
 impl fmt::Display for Doubt {
@@ -201,10 +191,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pass_needs_most_of_the_perturbations() {
+    fn a_pass_needs_every_selected_perturbation() {
         for (tested, inapplicable, not_run, expected) in [
             (10, 0, 0, None),
-            (5, 0, 5, None),
+            (5, 0, 5, Some(Some(Limit::Incomplete))),
+            (99, 0, 1, Some(Some(Limit::Incomplete))),
             (1, 1, 0, None),
             (4, 0, 6, Some(Some(Limit::Incomplete))),
             (0, 0, 10, Some(None)),
@@ -213,22 +204,8 @@ mod tests {
         ] {
             let report =
                 Report { tested, not_run, inapplicable: vec![String::new(); inapplicable], ..Report::default() };
-            assert_eq!(shortfall(&report, Extras::default(), 0).map(|doubt| doubt.limit), expected, "{report:?}");
+            assert_eq!(shortfall(&report).map(|doubt| doubt.limit), expected, "{report:?}");
         }
-    }
-
-    #[test]
-    fn extra_perturbations_count_neither_for_a_pass_nor_against_it() {
-        for (tested, not_run, is_enough) in [(15, 25, true), (14, 26, false), (10, 21, false)] {
-            let report = Report { tested, not_run, ..Report::default() };
-            assert_eq!(shortfall(&report, Extras { tested: 10, not_run: 20 }, 0).is_none(), is_enough, "{tested}");
-        }
-    }
-
-    #[test]
-    fn a_perturbation_that_the_deadline_has_stopped_prevents_a_pass() {
-        let report = Report { tested: 99, not_run: 1, ..Report::default() };
-        assert_eq!(shortfall(&report, Extras::default(), 1).unwrap().limit, Some(Limit::Incomplete));
     }
 
     #[test]
@@ -263,9 +240,9 @@ mod tests {
 
     #[test]
     fn a_pass_needs_half_of_the_edits_to_be_conclusive() {
-        use Coverage::{Applied, Inconclusive, Rejected, Untried};
+        use Coverage::{Applied, Inconclusive, Rejected};
         assert!(edit_shortfall(&[Applied, Inconclusive, Rejected]).is_none());
-        assert!(edit_shortfall(&[Applied, Inconclusive, Untried]).is_some());
+        assert!(edit_shortfall(&[Applied, Inconclusive, Inconclusive]).is_some());
         assert!(edit_shortfall(&[Inconclusive]).is_some());
     }
 }

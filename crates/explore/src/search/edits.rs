@@ -53,12 +53,6 @@ struct Tried {
     added: Vec<Arc<Object>>,
 }
 
-impl From<Coverage> for Tried {
-    fn from(coverage: Coverage) -> Tried {
-        Tried { coverage, turnover: Vec::new(), is_divisible: false, objects: BTreeSet::new(), added: Vec::new() }
-    }
-}
-
 /// The parts of the tried edits that the faults need.
 #[derive(Default)]
 pub(super) struct Edited {
@@ -119,7 +113,7 @@ impl History<'_> {
 
     fn try_cases(&self, cases: &[Case]) -> Result<Vec<Tried>, Error> {
         self.search.in_parallel(cases, |case| {
-            let result = if self.is_late() { Coverage::Untried.into() } else { self.try_edit(case)? };
+            let result = self.try_edit(case)?;
             // The section alone may have caused the objects, so only a follow-up can cover the field.
             let is_unproved =
                 result.coverage == Coverage::Applied && case.candidate.adds_section() && !result.added.is_empty();
@@ -152,12 +146,9 @@ impl History<'_> {
             let is_cut = selected.len() > limit;
             cases = selected.into_iter().map(|(_, case)| case).take(limit).collect();
             tried = self.try_cases(&cases)?;
-            let is_late = tried.iter().any(|result| result.coverage == Coverage::Untried);
-            if is_late || is_cut {
-                let flag = if is_late { "--time" } else { "--edits" };
-                self.search.warn(format!(
-                    "not every field of the objects and the items that edits add was edited; raise {flag}"
-                ));
+            if is_cut {
+                let message = "not every field of the objects and the items that edits add was edited; raise --edits";
+                self.search.warn(message.to_owned());
             }
         }
         Ok(())
@@ -439,10 +430,6 @@ impl History<'_> {
         let Some(Sequence { actions, .. }) = edited.with_deletion().filter(|_| !edit.is_some_and(Edit::pauses)) else {
             return Ok(());
         };
-        if self.is_late() {
-            self.search.warn("not every edit was followed by a deletion; raise --time".to_owned());
-            return Ok(());
-        }
         let run = self.run(&actions)?;
         let completed = run.checkpoints.len();
         // The edit may have switched on a protection against deletion, which keeps a finalizer or rejects the step.
@@ -457,7 +444,7 @@ impl History<'_> {
             return Ok(());
         }
         for step in edited.actions.len() + 1..completed {
-            if let Some(Judgement::Finding) = self.judge_step(case, &actions[..step], &run, true)? {
+            if let Judgement::Finding = self.judge_step(case, &actions[..step], &run)? {
                 self.cover(&case.candidate, Coverage::Finding);
                 break;
             }
@@ -465,22 +452,15 @@ impl History<'_> {
         Ok(())
     }
 
-    /// Judges the last of some steps, which is an edit, its revert or a deletion after it. Unless `compares` is set, it
-    /// only reports losses of data and rejections, and returns nothing.
-    fn judge_step(
-        &self,
-        case: &Case,
-        actions: &[Action],
-        run: &Recording,
-        compares: bool,
-    ) -> Result<Option<Judgement>, Error> {
+    /// Judges the last of some steps, which is an edit, its revert or a deletion after it.
+    fn judge_step(&self, case: &Case, actions: &[Action], run: &Recording) -> Result<Judgement, Error> {
         let baseline = reference::guide(&self.given.runs.read(), None).baseline;
         self.search.note_destruction(actions, run, &baseline);
         let mut unresolved = run.activities[actions.len()].unresolved.clone();
-        let mut comparison = compares.then(|| self.compare(actions, run, SAMPLES)).transpose()?;
+        let mut comparison = self.compare(actions, run, SAMPLES)?;
         // The operator has passed on a made-up value that the server does not accept. That tests nothing.
         let is_of_value = |request: &Rejection| request.is_invalid() || request.lacks_parent();
-        if let Some(Comparison::Impossible(failure)) = &mut comparison
+        if let Comparison::Impossible(failure) = &mut comparison
             && case.is_guess()
             && failure.unresolved.iter().any(is_of_value)
         {
@@ -488,7 +468,7 @@ impl History<'_> {
             failure.unresolved.retain(|request| !is_of_value(request));
         }
         self.search.note_rejections(actions, &unresolved, run.activities.get(actions.len() - 1));
-        comparison.map(|comparison| self.judge(actions, run, comparison)).transpose()
+        self.judge(actions, run, comparison)
     }
 
     /// Judges a run that ends with an edit and its revert. Also returns how many of the two are right, in order.
@@ -513,14 +493,11 @@ impl History<'_> {
         let mut coverage = if has_effect { Coverage::Applied } else { Coverage::NoEffect };
         let mut right_steps = 0;
         for step in edit_step..completed {
-            // The revert is compared with the states of the references, which costs no further run.
-            let compares = step > edit_step || !self.is_late();
-            match self.judge_step(case, &actions[..step], run, compares)? {
-                None => return Ok((Coverage::Untried, 0)),
-                Some(Judgement::Right) => {}
-                Some(Judgement::Finding) => return Ok((Coverage::Finding, right_steps)),
-                Some(Judgement::Inconclusive) => coverage = Coverage::Inconclusive,
-                Some(Judgement::Impossible(Failure { symptoms, unresolved, difference, .. })) => {
+            match self.judge_step(case, &actions[..step], run)? {
+                Judgement::Right => {}
+                Judgement::Finding => return Ok((Coverage::Finding, right_steps)),
+                Judgement::Inconclusive => coverage = Coverage::Inconclusive,
+                Judgement::Impossible(Failure { symptoms, unresolved, difference, .. }) => {
                     if self.confirm_in_new_cluster(&actions[..step], run, &symptoms)? {
                         return Ok((Coverage::Finding, 0));
                     }

@@ -12,7 +12,6 @@ use crate::state::{Object, Symptom};
 use crate::{Error, Finding, Limit, Oracle, Report, Scope};
 use std::mem::discriminant;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 /// How often a replay tries a restart. Two items keep their order in all of them once in 256 times.
 const RESTARTS: usize = 8;
@@ -24,19 +23,28 @@ impl Search<'_> {
             let new = plan(&reference.runs.read(), self.checks).into_iter().filter(|(_, it)| reference.includes(it));
             planned.extend(new.map(|(rank, perturbation)| (rank, reference, perturbation)));
         }
+        let cases = planned.iter().map(|(rank, reference, perturbation)| Planned {
+            rank: *rank,
+            is_extra: reference.sequence.is_extra(perturbation.last_step()),
+            is_partial: reference.interrupts_work(perturbation),
+            actions: &reference.sequence.actions,
+            perturbation,
+        });
+        let mut cases = Vec::from_iter(cases);
         if self.checks.edits > 0 {
-            let cases = planned.iter().map(|(rank, reference, perturbation)| Planned {
-                rank: *rank,
-                is_extra: reference.sequence.is_extra(perturbation.last_step()),
-                is_partial: reference.interrupts_work(perturbation),
-                actions: &reference.sequence.actions,
-                perturbation,
-            });
-            let ranks = priority::ranks(&cases.collect::<Vec<_>>());
-            planned.iter_mut().zip(ranks).for_each(|((rank, ..), new)| *rank = new);
+            let ranks = priority::ranks(&cases);
+            cases.iter_mut().zip(ranks).for_each(|(case, rank)| case.rank = rank);
         }
-        planned.sort_by_key(|(rank, ..)| *rank);
-        let mut planned: Vec<_> = planned.into_iter().map(|(_, reference, it)| (reference, it)).collect();
+        if !matches!(self.options.scope, Scope::Replay(_)) {
+            self.note_unused_checks(&Vec::from_iter(cases.iter().map(|case| &case.perturbation.fault)));
+        }
+        let selection = priority::select(&cases, self.checks.perturbations.unwrap_or(usize::MAX), self.checks.seed);
+        let mut order = Vec::from_iter(0..cases.len());
+        order.sort_by_key(|index| cases[*index].rank);
+        let (selected, unselected): (Vec<_>, Vec<_>) = order.into_iter().partition(|index| selection.contains(index));
+        self.outcome.lock().unselected = unselected.into_iter().map(|index| cases[index].to_string()).collect();
+        let mut planned =
+            Vec::from_iter(selected.into_iter().map(|index| (planned[index].1, planned[index].2.clone())));
         if let (Scope::Replay(replay), [reference]) = (self.options.scope, references) {
             self.note_missing_work(replay, reference);
             let Some(recorded) = &replay.perturbation else {
@@ -67,9 +75,6 @@ impl Search<'_> {
                     && if has_similar { class(it) == class(recorded) } else { it.step == recorded.step }
             });
         }
-        if !matches!(self.options.scope, Scope::Replay(_)) {
-            self.note_unused_checks(&planned.iter().map(|(_, it)| &it.fault).collect::<Vec<_>>());
-        }
         self.perturb_each(&planned)
     }
 
@@ -89,32 +94,18 @@ impl Search<'_> {
 
     fn perturb_each(&self, planned: &[(&Reference, Perturbation)]) -> Result<(), Error> {
         self.outcome.lock().report.planned += planned.len();
-        let time = self.options.time;
-        let last_start = match self.runner.rules.strictness {
-            // The rest of the time is for the perturbations in progress.
-            Strictness::Strict => time - time / 6,
+        if self.runner.rules.strictness == Strictness::Lenient {
             // Version 0.4.0 finishes each perturbation that starts in time, and a command line must keep its findings.
-            Strictness::Lenient => {
-                self.runner.deadline.lift();
-                time
-            }
-        };
+            self.runner.deadline.lift();
+        }
         let results = self.in_parallel(planned, |(reference, perturbation)| {
-            let is_extra = reference.sequence.is_extra(perturbation.last_step());
-            if self.started.elapsed() >= last_start {
-                self.extras.lock().not_run += usize::from(is_extra);
-                if matches!(perturbation.fault, Fault::Upgrade {}) {
-                    self.doubt(Some(Limit::Incomplete), "not every upgrade was tested; raise --time".to_owned());
-                }
+            if self.started.elapsed() >= self.options.time {
                 return Ok(());
             }
-            let result = self.perturb(reference, perturbation);
-            if result.as_ref().is_err_and(Error::is_out_of_time) {
-                self.unfinished.fetch_add(1, Ordering::Relaxed);
-                return Ok(());
-            }
-            let is_tested = result?;
-            self.extras.lock().tested += usize::from(is_extra && is_tested);
+            let is_tested = match self.perturb(reference, perturbation) {
+                Err(error) if error.is_out_of_time() => return Ok(()),
+                result => result?,
+            };
             if !is_tested && matches!(perturbation.fault, Fault::Upgrade {}) {
                 let message =
                     format!("the earlier version failed or changed nothing, so this was not tested: {perturbation}");

@@ -16,7 +16,6 @@ use confidential::Redactor;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 /// The number of new clusters for a first comparison. Two are needed to recognize random values.
 pub(super) const SAMPLES: usize = 2;
@@ -26,8 +25,6 @@ pub(super) struct History<'a> {
     pub search: &'a Search<'a>,
     /// The reference of the user's own steps.
     pub given: &'a Reference,
-    /// The time since the start of the search after which no history is checked, no edit is tried, and no finding is shrunk.
-    pub deadline: Duration,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
     /// The differences that have a hint or a doubt.
@@ -48,11 +45,6 @@ struct Fresh {
 }
 
 impl Fresh {
-    /// Returns whether further runs are needed to compare a state, or to know that this is impossible.
-    fn is_incomplete(&self) -> bool {
-        self.failure.is_none() && self.states.len() < SAMPLES
-    }
-
     /// Returns how a state differs from these clusters, if they can be compared.
     fn differences(&self, state: &Checkpoint) -> Option<Vec<Symptom>> {
         Some(self.baseline()?.differences(state))
@@ -134,18 +126,7 @@ impl<'a> History<'a> {
             }
         }
         let secrets = Mutex::new(reference::secrets(&runs));
-        History {
-            search,
-            given,
-            deadline: search.half_time(),
-            fresh: Mutex::new(fresh),
-            hinted: Mutex::default(),
-            secrets,
-        }
-    }
-
-    pub fn is_late(&self) -> bool {
-        self.search.started.elapsed() >= self.deadline
+        History { search, given, fresh: Mutex::new(fresh), hinted: Mutex::default(), secrets }
     }
 
     /// Checks some references, and returns the first step with a finding in each.
@@ -156,11 +137,7 @@ impl<'a> History<'a> {
             prefixes.sort_by_key(|actions| actions.len());
             let mut keys = BTreeSet::new();
             prefixes.retain(|actions| keys.insert(inputs::key(&inputs::fresh(actions))));
-            search.in_parallel(&prefixes, |actions| {
-                // Each run takes long, so the time is checked before each one.
-                let mut counts = (1..=SAMPLES).take_while(|_| !self.is_late());
-                counts.try_for_each(|samples| self.sample(actions, samples).map(drop))
-            })?;
+            search.in_parallel(&prefixes, |actions| self.sample(actions, SAMPLES).map(drop))?;
         }
         search.in_parallel(references, |reference| self.check_steps(reference))
     }
@@ -180,12 +157,6 @@ impl<'a> History<'a> {
         }
         for actions in checked_prefixes(reference) {
             let steps = Sequence::describe(actions);
-            if is_enabled && self.sample(actions, 0)?.is_incomplete() {
-                let message =
-                    format!("the history from `{steps}` on was not checked; raise --time, or pass fewer steps");
-                search.doubt(Some(Limit::Incomplete), message);
-                break;
-            }
             let warn = |symptom: &Symptom, remark: &str| {
                 search.warn(format!("the same manifests lead to another state after `{steps}`, {remark}: {symptom}"));
             };
@@ -400,7 +371,7 @@ impl<'a> History<'a> {
         };
         let (mut actions, mut index) = (actions.to_vec(), 0);
         let is_replay = matches!(search.options.scope, Scope::Replay(_));
-        while index < actions.len() && actions.len() > 1 && !is_replay && !self.is_late() {
+        while index < actions.len() && actions.len() > 1 && !is_replay {
             let shorter = [&actions[..index], &actions[index + 1..]].concat();
             match self.repeat(&shorter, symptom) {
                 Ok(Some(shown)) => (actions, run) = (shorter, shown),

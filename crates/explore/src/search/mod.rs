@@ -1,4 +1,6 @@
 //! Prepares an exploration, and takes it through its stages.
+//!
+//! The clock never selects work. It only ends an exploration, which then cannot pass.
 
 mod aftermath;
 mod edits;
@@ -25,7 +27,7 @@ use crate::rig::{Certificate, remove_ca_bundles};
 use crate::run::Runner;
 use crate::scenario::{Action, Sequence};
 use crate::state::{Rules, Symptom};
-use crate::verdict::{Extras, shortfall};
+use crate::verdict::shortfall;
 use crate::{Checks, Doubt, Environment, Error, Finding, Limit, Oracle, Outcome, Replay, Report, Scenario, Step};
 use edits::Edited;
 use history::History;
@@ -40,12 +42,16 @@ use std::time::{Duration, Instant};
 const REFERENCES: usize = 3;
 /// How often a run is tried if its fault is not injected, or if its divergence does not repeat.
 const ATTEMPTS: usize = 2;
+/// The time after which the builds of the kustomizations and of a project count as hung.
+const BUILD_TIME: Duration = Duration::from_mins(60);
+/// The number of selected perturbations for each edit that gets faults. Such an edit needs undisturbed runs of its own.
+const PERTURBATIONS_PER_EDIT: usize = 20;
 
 /// The extent of an exploration.
 pub struct Options<'a> {
     /// The perturbations to run.
     pub scope: Scope<'a>,
-    /// The time after which the exploration ends. Without further checks, the perturbations in progress still finish.
+    /// The time after the builds at which the exploration ends. Without further checks, the perturbations in progress still finish.
     pub time: Duration,
     /// The number of parallel runs.
     pub jobs: usize,
@@ -93,7 +99,9 @@ pub fn investigate(
         Ok((search, given)) => search.run(given),
         Err(error) if error.is_out_of_time() => {
             let mut outcome = Outcome { has_ended_early: true, ..Outcome::default() };
-            outcome.doubt(out_of_time(checks, 0, Stage::References), &checks.accept);
+            let minutes = BUILD_TIME.as_secs() / 60;
+            let message = format!("the build did not finish within {minutes} minutes; run it by hand to see why");
+            outcome.doubt(Doubt { limit: None, message }, &checks.accept);
             Ok(outcome)
         }
         Err(error) => Err(error),
@@ -108,8 +116,7 @@ fn prepare<'a>(
     options: &'a Options<'a>,
     parallelism: Parallelism,
 ) -> Result<(Search<'a>, Sequence), Error> {
-    let started = Instant::now();
-    let deadline = Deadline::new(started.checked_add(options.time), options.is_interrupted);
+    let deadline = Deadline::new(Instant::now().checked_add(BUILD_TIME), options.is_interrupted);
     let load = |step| Action::load(step, &deadline);
     let invariants = checks.invariants.iter().map(|text| Invariant::compile(text)).collect::<Result<_, _>>()?;
     if checks.project {
@@ -128,7 +135,7 @@ fn prepare<'a>(
     }
     let mut setup: Vec<Action> = scenario.setup.iter().cloned().map(Step::Apply).map(load).collect::<Result<_, _>>()?;
     let mut outcome = Outcome::default();
-    if checks.seed != 0 && checks.edits == 0 {
+    if checks.seed != 0 && checks.edits == 0 && checks.perturbations.is_none() {
         outcome.report.warnings.insert("--seed has no effect without generated edits".to_owned());
     }
     for error in unreadable {
@@ -180,6 +187,8 @@ fn prepare<'a>(
         let hint = "these flags take the undisturbed runs to be right; add --thorough to check them too";
         outcome.hints.insert(hint.to_owned());
     }
+    let started = Instant::now();
+    deadline.restart(options.time);
     let runner = Runner {
         rules: rules.with_literals(&inputs::text(&setup)).with_literals(&inputs::text(&actions)),
         environment,
@@ -212,8 +221,6 @@ fn prepare<'a>(
         jobs,
         parallelism,
         started,
-        extras: Mutex::default(),
-        unfinished: AtomicUsize::new(0),
         unproved: AtomicUsize::new(0),
         outcome: Mutex::new(outcome),
         hinted: Mutex::default(),
@@ -242,15 +249,15 @@ enum Stage {
 }
 
 /// Returns the doubt about an exploration whose time has ended after some runs, and before any perturbation.
-fn out_of_time(checks: &Checks, runs: usize, stage: Stage) -> Doubt {
+fn out_of_time(runs: usize, stage: Stage) -> Doubt {
     let cause = match (runs, stage) {
-        (0, _) if checks.project => "--time ended during the build of the project",
         (0, _) => "--time ended before the first run",
         (_, Stage::References) => "the undisturbed runs did not finish",
         (_, Stage::History) => "--time ended during the comparisons with new clusters",
         (_, Stage::Edits) => "--time ended during the generated edits",
     };
-    Doubt { limit: None, message: format!("no perturbation was tested, because {cause}; raise --time") }
+    let alternative = if matches!(stage, Stage::Edits) { ", or lower --edits" } else { "" };
+    Doubt { limit: None, message: format!("no perturbation was tested, because {cause}; raise --time{alternative}") }
 }
 
 struct Search<'a> {
@@ -266,9 +273,6 @@ struct Search<'a> {
     jobs: AtomicUsize,
     parallelism: Parallelism,
     started: Instant,
-    extras: Mutex<Extras>,
-    /// The number of perturbations that the deadline has stopped.
-    unfinished: AtomicUsize,
     /// The number of differences that prove nothing, because a resource is unready.
     unproved: AtomicUsize,
     outcome: Mutex<Outcome>,
@@ -294,7 +298,7 @@ impl Search<'_> {
             Ok(()) => {}
             Err(Error::Interrupted) => self.doubt(None, "the exploration was interrupted".to_owned()),
             Err(error) if error.is_out_of_time() => {
-                let doubt = out_of_time(self.checks, self.runner.runs.load(Ordering::Relaxed), stage);
+                let doubt = out_of_time(self.runner.runs.load(Ordering::Relaxed), stage);
                 self.outcome.lock().doubt(doubt, &self.checks.accept);
             }
             Err(error) if error.is_lost_election() => self.doubt(None, error.to_string()),
@@ -311,8 +315,7 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
-        let shortfall = shortfall(report, self.extras.into_inner(), self.unfinished.into_inner());
-        if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
+        if let Some(doubt) = shortfall(report).filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
             outcome.doubt(doubt, &self.checks.accept);
         }
         outcome.mask(&self.runner.passwords.into_inner(), &self.runner.secrets.into_inner())?;
@@ -340,13 +343,11 @@ impl Search<'_> {
     fn extend_and_perturb(&self, references: &mut Vec<Reference>, stage: &mut Stage) -> Result<(), Error> {
         self.check_assertions(&references[0])?;
         let derived = self.derive(&references[0].sequence);
-        let deadline = self.share_of_time(3);
-        references.extend(self.references(&derived, &references[0], |it| self.admits_samples(it, deadline))?);
+        references.extend(self.references(&derived, &references[0])?);
         *stage = Stage::History;
-        let mut history = History::new(self, &references[0]);
+        let history = History::new(self, &references[0]);
         let wrong_steps = history.check(references)?;
         *stage = if self.checks.edits > 0 { Stage::Edits } else { Stage::References };
-        history.deadline = self.half_time();
         // A deletion after an edit proves something only if it works without one.
         let deletion =
             references[0].sequence.with_deletion().filter(|_| self.checks.oracles.contains(&Oracle::Deletion));
@@ -357,7 +358,6 @@ impl Search<'_> {
         let edited = if self.checks.edits > 0 { history.try_edits(deletes)? } else { Edited::default() };
         let of_edits = self.references_of_edits(&edited.sequences, &references[0])?;
         *stage = Stage::References;
-        history.deadline = self.half_time();
         let probed = history.probes(&Vec::from_iter(references.iter().chain(&of_edits)), &edited.effective)?;
         for (reference, step) in references.iter_mut().zip(wrong_steps) {
             // A fault that repairs the wrong state would be blamed for the difference.
@@ -376,34 +376,22 @@ impl Search<'_> {
         self.perturb_all(references)
     }
 
-    /// Records the references of edits. The extra ones leave most of the remaining time to the faults.
+    /// Records the references of the edits that get faults, which are the first ones.
     fn references_of_edits(&self, edited: &[Sequence], given: &Reference) -> Result<Vec<Reference>, Error> {
-        let deadline = self.share_of_time(4);
-        self.references(edited, given, |sequence| {
-            if !sequence.is_extra(sequence.first_new) || self.started.elapsed() < deadline {
-                return true;
-            }
-            let message = format!("`{sequence}` got no faults; raise --time");
-            // An upgrade has to precede and follow every effective edit.
-            if self.checks.upgrade_from.is_some() {
-                self.doubt(Some(Limit::Incomplete), message);
-            } else {
-                self.warn(message);
-            }
-            false
-        })
+        // An upgrade has to precede and follow every effective edit.
+        let limit = self.checks.perturbations.filter(|_| self.checks.upgrade_from.is_none());
+        let count = limit.map_or(usize::MAX, |limit| limit.div_ceil(PERTURBATIONS_PER_EDIT));
+        let (selected, unselected) = edited.split_at(count.min(edited.len()));
+        let hints = unselected.iter().map(|sequence| format!("`{sequence}` got no faults; raise --perturbations"));
+        self.outcome.lock().hints.extend(hints);
+        self.references(selected, given)
     }
 
-    /// Records the references of those derived sequences that are still wanted when their turn comes.
-    fn references(
-        &self,
-        sequences: &[Sequence],
-        given: &Reference,
-        is_wanted: impl Fn(&Sequence) -> bool + Sync,
-    ) -> Result<Vec<Reference>, Error> {
+    /// Records the references of derived sequences.
+    fn references(&self, sequences: &[Sequence], given: &Reference) -> Result<Vec<Reference>, Error> {
         // The runs of one reference are parallel already.
         let recorded = pool::map(sequences, (self.jobs() / REFERENCES).max(1), self.room(), |sequence| {
-            if is_wanted(sequence) { self.reference(sequence.clone(), Some(given)) } else { Ok(None) }
+            self.reference(sequence.clone(), Some(given))
         })?;
         Ok(recorded.into_iter().flatten().collect())
     }
@@ -537,7 +525,7 @@ impl Search<'_> {
 
     /// Returns a replay of some steps, without the oracles that add steps or clusters.
     fn replay(&self, actions: &[Action]) -> Replay {
-        let mut checks = Checks { edits: 0, seed: 0, ..self.checks.clone() };
+        let mut checks = Checks { edits: 0, perturbations: None, seed: 0, ..self.checks.clone() };
         checks.oracles.retain(|oracle| matches!(oracle, Oracle::Restart | Oracle::Repair));
         Replay::new(self.scenario, checks, self.runner.rules.strictness, actions)
     }
@@ -551,17 +539,6 @@ impl Search<'_> {
 
     fn jobs(&self) -> usize {
         self.jobs.load(Ordering::Relaxed)
-    }
-
-    /// Returns the time since the start at which half of the remaining time is over. The other half is for the faults.
-    fn half_time(&self) -> Duration {
-        self.options.time.saturating_add(self.started.elapsed()) / 2
-    }
-
-    /// Returns the time since the start at which one of some equal parts of the remaining time is over.
-    fn share_of_time(&self, parts: u32) -> Duration {
-        let elapsed = self.started.elapsed();
-        elapsed + self.options.time.saturating_sub(elapsed) / parts
     }
 
     fn has_findings(&self) -> bool {
@@ -618,7 +595,7 @@ mod tests {
         for (stage, cause) in
             [(Stage::References, "undisturbed runs"), (Stage::History, "new clusters"), (Stage::Edits, "edits")]
         {
-            assert!(out_of_time(&Checks::default(), 9, stage).message.contains(cause), "{cause}");
+            assert!(out_of_time(9, stage).message.contains(cause), "{cause}");
         }
     }
 }

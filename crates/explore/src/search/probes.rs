@@ -13,7 +13,6 @@ use crate::state::{Checkpoint, Id, Symptom};
 use crate::{Error, Limit, Oracle, Replay, Scope, pool};
 use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::time::Duration;
 
 impl History<'_> {
     /// Returns each reference with its probe. That is evidence for a pass, so it is not needed once there is a finding.
@@ -23,7 +22,7 @@ impl History<'_> {
         if search.runner.rules.strictness == Strictness::Lenient || !has_fault || search.has_findings() {
             return Ok(Vec::new());
         }
-        let prober = Prober { search, history: self, edits, deadline: search.share_of_time(4) };
+        let prober = Prober { search, history: self, edits };
         // The runs of one reference are parallel already.
         pool::map(references, (search.jobs() / REFERENCES).max(1), search.room(), |it| prober.probed(it))
     }
@@ -33,15 +32,9 @@ struct Prober<'a> {
     search: &'a Search<'a>,
     history: &'a History<'a>,
     edits: &'a [EffectiveEdit],
-    /// The time since the start of the search after which no further probe is recorded. The faults need the rest.
-    deadline: Duration,
 }
 
 impl Prober<'_> {
-    fn is_late(&self) -> bool {
-        self.search.started.elapsed() >= self.deadline
-    }
-
     /// Records the steps of a reference with its probe: the first usable changes, and the recreation of the resources.
     fn probed(&self, reference: &Reference) -> Result<Option<Reference>, Error> {
         let sequence = &reference.sequence;
@@ -57,14 +50,11 @@ impl Prober<'_> {
         let probed = self.extended(changed.as_ref().unwrap_or(reference), steps, &required)?.or(changed);
         let ignored = probe::ignored_kinds(&required, &probed.as_ref().unwrap_or(reference).runs.read()[0], first);
         if (probed.is_none() || !ignored.is_empty()) && !self.search.has_findings() {
-            let (limit, remedy) = match self.is_late() {
-                true => (Limit::Incomplete, "raise --time"),
-                false => (Limit::Unverified, "pass two manifests of it as steps, between which the operator has work"),
-            };
+            let remedy = "pass two manifests of it as steps, between which the operator has work";
             let work = ignored.first().map_or("works".to_owned(), |kind| format!("reacts to the kind {kind}"));
             let message =
                 format!("nothing shows that the operator still {work} after a fault in `{sequence}`; {remedy}");
-            self.search.doubt(Some(limit), message);
+            self.search.doubt(Some(Limit::Unverified), message);
         }
         Ok(probed)
     }
@@ -78,10 +68,6 @@ impl Prober<'_> {
         subjects: &BTreeSet<&Id>,
     ) -> Result<Option<Reference>, Error> {
         if steps.is_empty() {
-            return Ok(None);
-        }
-        if self.is_late() {
-            self.search.warn("some probes were shortened or left out; raise --time".to_owned());
             return Ok(None);
         }
         let first = reference.sequence.actions.len() + 1;

@@ -1,4 +1,4 @@
-//! Leaves out the samples of a project that the server rejects, or that do not fit in the time.
+//! Leaves out the samples of a project that the server rejects.
 
 use super::Search;
 use crate::recording::Recording;
@@ -9,7 +9,6 @@ use crate::scenario::{Action, Sequence, Step};
 use crate::state::Symptom;
 use crate::{Doubt, Error, Limit, Oracle, project};
 use std::cell::RefCell;
-use std::time::Duration;
 
 impl Search<'_> {
     /// Records the reference of the samples that the server accepts, after the `failed` run has had the one at `index`
@@ -48,20 +47,6 @@ impl Search<'_> {
     /// Returns the sequence in which some further samples follow the given steps.
     pub(super) fn with_samples(&self, given: &Sequence, samples: &[Action]) -> Sequence {
         given.with_samples(samples, self.checks.oracles.contains(&Oracle::Deletion))
-    }
-
-    /// Returns whether a derived sequence may start. Further samples that miss the deadline prevent a pass.
-    pub(super) fn admits_samples(&self, sequence: &Sequence, deadline: Duration) -> bool {
-        let is_late = sequence.adds_sample && self.started.elapsed() >= deadline;
-        if is_late {
-            let samples = Vec::from_iter(further_samples(sequence).map(|(_, sample)| sample.clone()));
-            let samples = Sequence::describe(&samples);
-            self.doubt(
-                Some(Limit::Incomplete),
-                format!("`{samples}` was not applied; raise --time, or pass fewer samples as steps"),
-            );
-        }
-        !is_late
     }
 }
 

@@ -28,8 +28,10 @@ const ERROR: u8 = 2;
 const INTERRUPTED: u8 = 130;
 /// The number of generated edits with `--thorough`.
 const EDITS: usize = 20;
+/// The number of selected perturbations with `--thorough`.
+const PERTURBATIONS: usize = 100;
 const TIME: Duration = Duration::from_secs(10 * 60);
-/// Keeps the whole command under ten minutes.
+/// Keeps the whole command under ten minutes if Go has cached the dependencies.
 const PROJECT_TIME: Duration = Duration::from_secs(9 * 60);
 
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
@@ -57,7 +59,7 @@ pub struct Args {
     #[arg(long)]
     derive: bool,
 
-    /// Use every oracle and fault, and 20 generated edits, unless their flags specify others
+    /// Use every oracle and fault, 20 generated edits and 100 perturbations, unless their flags specify others
     #[arg(long)]
     thorough: bool,
 
@@ -73,7 +75,11 @@ pub struct Args {
     #[arg(long, value_name = "NUMBER")]
     edits: Option<usize>,
 
-    /// Seed that selects the generated edits
+    /// Number of perturbations to test apart from upgrades, the most promising first, or `all` [default: all, or 100 with --thorough or in a project]
+    #[arg(long, value_name = "NUMBER", value_parser = number_or_all)]
+    perturbations: Option<NonZeroUsize>,
+
+    /// Seed that selects the generated edits and the perturbations
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     seed: u64,
 
@@ -98,7 +104,7 @@ pub struct Args {
     accept: Vec<Limit>,
 
     /// Repeat the finding in this file; other flags override or extend its settings
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["steps", "derive", "thorough", "oracle", "fault", "edits", "seed"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["steps", "derive", "thorough", "oracle", "fault", "edits", "perturbations", "seed"])]
     replay: Option<PathBuf>,
 
     /// Objects or fields not to compare, such as Secret/tls-* or Database:status.attempts; can be repeated
@@ -109,7 +115,7 @@ pub struct Args {
     #[arg(long, value_name = "KIND")]
     data_kind: Vec<String>,
 
-    /// Time limit of the exploration; the most promising perturbations come first [default: 10m, or 9m in a project]
+    /// Time limit of the exploration, without the builds; unfinished work prevents a pass [default: 10m, or 9m in a project]
     #[arg(long, value_name = "TIME", value_parser = positive)]
     time: Option<Duration>,
 
@@ -212,6 +218,7 @@ impl Args {
             pending_pods: checks.pending_pods || self.pending_pods,
             project: checks.project || is_project,
             edits: self.edits.unwrap_or(if is_thorough { EDITS } else { 0 }),
+            perturbations: self.perturbations.map(usize::from).or(is_thorough.then_some(PERTURBATIONS)),
             seed: self.seed,
             ..checks
         }
@@ -233,6 +240,13 @@ impl Args {
                 timeout: self.timeout.unwrap_or(base.timing.timeout),
             },
         }
+    }
+}
+
+fn number_or_all(text: &str) -> Result<NonZeroUsize, ::explore::Error> {
+    match text {
+        "all" => Ok(NonZeroUsize::MAX),
+        _ => text.parse().map_err(|_| ::explore::Error::Expected("a positive number or `all`")),
     }
 }
 

@@ -141,6 +141,9 @@ fn coverage(outcome: &Outcome) -> String {
     for (count, reason) in [(report.inapplicable.len(), "could not be injected"), (report.not_run, not_run)] {
         text.extend((count > 0).then(|| format!("; {count} {reason}")));
     }
+    if !outcome.unselected.is_empty() {
+        text += &format!(". --perturbations left out {} more, which -o json lists", outcome.unselected.len());
+    }
     if !report.masked.is_empty() {
         text += &format!(". Masked {}, which -o json lists", counted(report.masked.len() as u64, "random field"));
     }
