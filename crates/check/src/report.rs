@@ -104,7 +104,9 @@ pub fn github(outcome: &Outcome) -> String {
 pub fn junit(input: &Input, outcome: &Outcome) -> String {
     let mut by_manifest: HashMap<Option<usize>, Vec<&Finding>> = HashMap::new();
     outcome.findings.iter().for_each(|finding| by_manifest.entry(finding.manifest).or_default().push(finding));
-    let files = by_manifest.remove(&None).into_iter().flatten().map(|f| (f.file.as_str(), f.file.clone(), vec![f]));
+    // A finding about a deleted object has no current manifest.
+    let subject = |f: &Finding| if f.kind.is_empty() { f.file.clone() } else { format!("{} {}", f.kind, f.name) };
+    let files = by_manifest.remove(&None).into_iter().flatten().map(|f| (f.file.as_str(), subject(f), vec![f]));
     let objects = input.manifests.iter().enumerate().map(|(index, manifest)| {
         let name = manifest.unknowns.restore(&format!("{}/{}", manifest.value.namespace(), manifest.name()));
         let name = format!("{} {}", manifest.kind(), name.trim_start_matches('/'));
@@ -166,6 +168,14 @@ mod tests {
         assert!(report.contains(r#"<failure message="5%&#10;::error::&#60;&#34;\u{1b}">"#), "{report}");
         assert!(report.contains(r#"tests="1" failures="1""#), "{report}");
         assert!(sarif(&outcome).contains(r#"{"uri":"a%2C%20b%3A.yaml"},"region":{"startLine":3}"#));
+    }
+
+    #[test]
+    fn a_test_case_names_an_object_that_has_no_manifest() {
+        let about_file = Finding::in_file(Severity::Warning, "a.yaml", 1, "data loss");
+        let finding = Finding { kind: "Namespace".to_owned(), name: "shop".to_owned(), ..about_file };
+        let report = junit(&Input::default(), &Outcome { findings: vec![finding], ..Outcome::default() });
+        assert!(report.contains(r#"<testcase classname="a.yaml" name="Namespace shop">"#), "{report}");
     }
 
     #[test]

@@ -316,6 +316,7 @@ impl<'a> Trees<'a> {
                 Some(entry_point) if is_file => (cluster(entry_point), None),
                 _ if is_file && !clusters.is_empty() && self.is_export(root) => unreached,
                 _ if managed.iter().any(|path| root.file.starts_with(path)) || is_passed_over(root) => unreached,
+                _ if self.has_lost_deployer(root) => unreached,
                 _ => (own.site.clone(), None),
             }
         };
@@ -424,6 +425,14 @@ impl<'a> Trees<'a> {
         let previous = self.context.previous;
         previous.iter().any(|old| old.top().chart.is_some() && self.declares(root, old) && has_left(old))
             && previous.iter().all(|old| old.root_file != self.key(root))
+    }
+
+    /// Returns whether Flux or Argo CD has deployed a root in the previous revision, in which it was no root.
+    fn has_lost_deployer(&self, root: &Root) -> bool {
+        let file = snapshot::key(self.context, &root.file);
+        let previous = self.context.previous;
+        previous.iter().any(|old| old.tool != Tool::User && !old.is_unreached() && old.has_read(&file))
+            && previous.iter().all(|old| old.root_file.as_ref() != Some(&file))
     }
 
     /// Returns whether an Application of another root may deploy a root through a plugin.

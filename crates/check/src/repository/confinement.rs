@@ -8,7 +8,7 @@ use super::references::References;
 use super::source_paths::{normalize, remotes};
 use super::{Context, paths, reach};
 use crate::input::{Manifest, is_crd};
-use crate::inventory::{Deployer, Opaque, Scope};
+use crate::inventory::{Deployer, Opaque, Scope, Tool};
 use object::Value;
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
@@ -21,20 +21,31 @@ const OWN_SOURCE: [&[&str]; 5] =
 
 /// Returns the scope of a deployer's unknown parts. `inputs` are the canonical paths that those depend on.
 pub(super) fn of_deployer(context: &Context<'_>, deployer: &Deployer, inputs: &[PathBuf]) -> Scope {
+    let file = deployer.settings.first().map(Manifest::file).or(inputs.first().and_then(|path| path.to_str()));
+    let repository = LazyCell::new(|| Repository::of(context, file.unwrap_or_default()));
     let leads_to_repository = LazyCell::new(|| {
-        let file = deployer.settings.first().map(Manifest::file).or(inputs.first().and_then(|path| path.to_str()));
-        let repository = Repository::of(context, file.unwrap_or_default());
         let values = deployer.settings.iter().filter(|it| ["ConfigMap", "Secret"].contains(&it.kind()));
         repository.is_named_in(&without_own_source(&deployer.object))
             || values.flat_map(|it| super::data(&it.value)).any(|(_, text)| repository.is_in(&text.unwrap_or_default()))
             || inputs.iter().any(|input| repository.is_named_below(input))
     });
+    // Argo CD's objects have the URLs of their sources, and only a patch can replace a URL that is not a template.
+    let may_have_own_source = || {
+        deployer.tool.of_cluster() != Some(Tool::Argo)
+            || deployer.unknown_patch.is_some()
+            || deployer.object.at(&["spec", "templatePatch"]).is_some()
+            || repository.is_named_in(spec_of(&deployer.object))
+    };
     let of_kind = |kind: &Opaque| match kind {
         Opaque::OtherTool => Scope::Everything,
         // Something that is not in the files selects the paths.
-        Opaque::Source | Opaque::Generator | Opaque::Template | Opaque::Field | Opaque::Values => Scope::Manifests,
+        Opaque::Field | Opaque::Values => Scope::Manifests,
+        Opaque::Source | Opaque::Generator | Opaque::Template if may_have_own_source() => Scope::Manifests,
         // The paths were followed, or are in another repository. The unknown objects can still be deployers.
-        Opaque::Ignored
+        Opaque::Source
+        | Opaque::Generator
+        | Opaque::Template
+        | Opaque::Ignored
         | Opaque::Release
         | Opaque::Build
         | Opaque::Defaults

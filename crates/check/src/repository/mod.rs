@@ -510,7 +510,9 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
     other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);
     let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
     let may_deploy = |it: &&Manifest| flux::is_flux(it) || tool_of(it).is_some() || flux::syncs(context, it);
-    if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
+    let had_deployers = context.sources.reviews && context.previous.iter().any(|old| old.tool.of_cluster().is_some());
+    let is_plain = selection.charts.is_empty() && selection.kustomizations.is_empty() && !had_deployers;
+    if is_plain && !written.iter().any(may_deploy) {
         return Built { build, ..Built::default() };
     }
     if !context.sources.build {

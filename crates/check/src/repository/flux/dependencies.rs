@@ -15,6 +15,14 @@ use std::sync::Arc;
 /// Flux objects by kind and name.
 type Index<'a> = HashMap<[&'a str; 2], Vec<&'a Manifest>>;
 
+/// The objects that a reference can name.
+struct Targets<'a> {
+    known: &'a Index<'a>,
+    installation: &'a Installation,
+    /// Whether the files use the namespace in which Flux's bootstrap creates its objects by default.
+    has_default_bootstrap: bool,
+}
+
 /// Checks the references of the Flux objects in their final form. A file that no build has yielded may define a target.
 pub(in crate::repository) fn check_references(
     applied: &[Manifest],
@@ -35,14 +43,16 @@ pub(in crate::repository) fn check_references(
     let open: HashSet<_> = deployers.iter().filter(is_open).map(|deployer| &deployer.site).collect();
     let is_whole = installation.is_whole() && !written.iter().any(|manifest| manifest.kind() == "ResourceSet");
 
+    let has_default_bootstrap = known.values().flatten().any(|manifest| manifest.value.namespace() == OWN_SOURCE);
+    let targets = Targets { known: &known, installation, has_default_bootstrap };
+
     let mut findings = Vec::new();
     for user in users.iter().filter(|user| !is_true(&user.value, &["spec", "suspend"])) {
         let Some(deployer) = user.deployers.iter().min_by_key(|deployer| deployer.doubt) else { continue };
         let is_described = deployer.tool == Tool::Flux || super::uses_own_source(user);
         let is_complete = is_whole && is_described && !open.contains(&deployer.site);
-        let absent = references(user)
-            .into_iter()
-            .filter_map(|(field, it)| absence(user, &field, it, &known, installation, is_complete));
+        let absent =
+            references(user).into_iter().filter_map(|(field, it)| absence(user, &field, it, &targets, is_complete));
         for diagnostic in cycle(user, &known).into_iter().chain(absent) {
             // A review excuses the ones that the previous revision has too.
             let is_raised = reviews && diagnostic.severity == Severity::Note && !deployer.is_unreached();
@@ -61,13 +71,14 @@ fn absence(
     user: &Manifest,
     field: &str,
     [kind, namespace, name]: Reference,
-    known: &Index,
-    installation: &Installation,
+    &Targets { known, installation, has_default_bootstrap }: &Targets,
     is_complete: bool,
 ) -> Option<Diagnostic> {
     let is_variable = |text: &str| unknown::has_placeholder(text) || text.contains("${");
-    // A bootstrap's objects may be in any namespace, unless the files define them.
-    let is_bootstrapped = name == OWN_SOURCE && (namespace == OWN_SOURCE || !known.contains_key(&[kind, name]));
+    // A bootstrap's objects may be in any namespace, unless the files define them or use the default one.
+    let is_located = has_default_bootstrap || known.contains_key(&[kind, name]);
+    let may_be_default = namespace == OWN_SOURCE || namespace.is_empty() || is_variable(namespace);
+    let is_bootstrapped = name == OWN_SOURCE && (may_be_default || !is_located);
     if name.is_empty() || is_bootstrapped || kind == "ExternalArtifact" || is_variable(name) {
         return None;
     }
@@ -103,9 +114,11 @@ fn absence(
         Some(_) => Severity::Warning,
         None => Severity::Note,
     };
-    let advice = similar.map_or("Flux waits until it exists".to_owned(), |(_, it)| {
-        format!("did you mean {}?", qualified(it.value.namespace(), it.name()))
-    });
+    let advice = match similar {
+        Some((_, it)) => format!("did you mean {}?", qualified(it.value.namespace(), it.name())),
+        None if name == OWN_SOURCE => format!("did you mean {}?", qualified(OWN_SOURCE, name)),
+        None => "Flux waits until it exists".to_owned(),
+    };
     Some(Diagnostic::new(severity, field, format!("{field}: {kind} {target} is not in this repository; {advice}")))
 }
 

@@ -534,3 +534,14 @@ fn the_deleted_base_of_a_leftover_overlay_is_reported() {
     let report = compare(repository(&[&kept[..], &base].concat()).path(), repository(&kept).path());
     assert_eq!(severities(&report, "not compared"), ["warning"], "{report}");
 }
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_files_of_the_last_deployer_are_not_added_when_it_is_removed() {
+    for deployer in [FLUX, &with_finalizer(APPLICATION)] {
+        let kept = ("apps/a.yaml", CLAIM);
+        let report = compare(repository(&[("deployers/a.yaml", deployer), kept]).path(), repository(&[kept]).path());
+        expect(&report, r#""losesData":true"#, true);
+        expect(&report, r#""action":"add""#, false);
+    }
+}

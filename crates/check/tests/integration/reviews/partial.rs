@@ -172,6 +172,26 @@ fn a_script_may_apply_a_dependency_from_a_template() {
 
 #[test]
 #[ignore = "needs kubectl"]
+fn the_source_of_the_bootstrap_is_only_in_its_own_namespace() {
+    let apps = kustomization("apps", "apps", "");
+    for (home, namespace, is_found) in [
+        ("flux-system", ", namespace: flux-system", true),
+        ("flux-system", ", namespace: flux-sytem", false),
+        ("flux-system", "", false),
+        ("shop", "", true),
+    ] {
+        let apps = apps.replace("namespace: flux-system", &format!("namespace: {home}"));
+        let child =
+            FLUX.replace("./apps", "./db").replace("name: flux-system", &format!("name: flux-system{namespace}"));
+        let child = child.replace("name: apps", "name: db");
+        let report = check(&[("flux/a.yaml", &apps), ("apps/a.yaml", &child), ("db/a.yaml", CONFIG_MAP)]);
+        let expected = if is_found { &[][..] } else { &["note"] };
+        assert_eq!(severities(&report, "did you mean flux-system/flux-system?"), expected, "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
 fn the_url_of_a_source_can_come_from_a_variable() {
     let source = "{apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {name: '${NAME}', namespace: flux-system}, spec: {url: '${URL}'}}";
     let children =

@@ -30,6 +30,15 @@ fn remote_chart(source: &str) -> String {
     REMOTE.replace("chart: db,", &format!("chart: db, helm: {{valuesObject: {{source: {source}}}}},"))
 }
 
+/// Returns an ApplicationSet whose paths come from another repository.
+fn set_for(url: &str, settings: &str) -> String {
+    let generator = "{git: {repoURL: 'https://git.example/other.git', revision: HEAD, files: [{path: '*/app.json'}]}}";
+    let source = format!("repoURL: '{url}', path: '{{{{path}}}}'");
+    application_set(generator)
+        .replace("repoURL: git, path: apps", &source)
+        .replace("{generators", &format!("{{{settings} generators"))
+}
+
 fn custom(spec: &str) -> String {
     format!("{{apiVersion: example.com/v1, kind: Bundle, metadata: {{name: prod}}, spec: {spec}}}")
 }
@@ -49,6 +58,10 @@ fn a_reader_needs_a_proof_that_it_is_confined() {
         (custom("{charts: [{url: 'gitrepository://flux-system/flux-system/chart'}]}"), true),
         (custom("{object: {source: {repoURL: 'git@git.example:fleet.git', path: chart}}}"), true),
         (custom("{chart: db, repo: 'https://charts.example'}"), false),
+        (set_for("https://git.example/other.git", ""), false),
+        (set_for("https://git.example/other.git", "goTemplate: true, templatePatch: '{{ toYaml .patch }}',"), true),
+        (set_for("https://git.example/fleet.git", ""), true),
+        (set_for("{{url}}", ""), true),
     ] {
         let report = review_chart(&optional_claim(), &other, renamed);
         assert_eq!(severities(&report, "not compared") == ["warning"], is_unknown, "{other}: {report}");
