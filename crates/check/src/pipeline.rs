@@ -345,7 +345,8 @@ impl<'a> Run<'a> {
         let explanation = unserved::explain(&catalogue, object, self.options.ignore_missing_schemas, self.target);
         let hint = (explanation.severity == Severity::Unchecked).then(|| self.schemas.misspelt_kind(object)).flatten();
         let lacks_crd = explanation.severity == Severity::Unchecked || explanation.cause == Cause::MissingKind;
-        let faults = (lacks_crd && self.is_thorough).then(|| unserved::faults(object)).into_iter().flatten();
+        let faults =
+            (lacks_crd && self.is_thorough).then(|| unserved::faults(object, request.method)).into_iter().flatten();
         Verdict { diagnostics: [explanation].into_iter().chain(hint).chain(faults).collect(), ..Verdict::default() }
     }
 
@@ -354,6 +355,9 @@ impl<'a> Run<'a> {
         let mut found = old.map(|old| self.schemas.validate_update(object, old)).unwrap_or_default();
         if let Some(rejection) = found.first().filter(|_| matches!(request.update, Update::Force | Update::Accepted)) {
             found = vec![recreation(recreation_by(request), rejection)];
+        }
+        if request.method == Method::ServerSide {
+            found.extend(self.schemas.validate_nulls(object));
         }
         if request.method == Method::ClientSide {
             let validate = |sent: &Value| Verdict {

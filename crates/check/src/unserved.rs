@@ -2,6 +2,7 @@
 
 use crate::finding::{Cause, Diagnostic, Severity};
 use crate::input::type_of;
+use crate::inventory::Method;
 use crate::pipeline::Target;
 use crate::repository::fields::{Expected, mistyped_metadata};
 use crate::repository::{deploying_tool, understood};
@@ -98,8 +99,8 @@ pub(crate) fn of_change(diagnostics: &[Diagnostic]) -> Option<Diagnostic> {
 }
 
 /// Returns the faults of an object without a schema that every version of its CRD would report.
-pub(crate) fn faults(object: &Value) -> Vec<Diagnostic> {
-    [metadata_faults(object), understood::rejections(object)].concat()
+pub(crate) fn faults(object: &Value, method: Method) -> Vec<Diagnostic> {
+    [metadata_faults(object), understood::rejections(object, method)].concat()
 }
 
 /// Reports each part of the metadata that no CRD allows. That is an error only for a deployer, because another kind may be

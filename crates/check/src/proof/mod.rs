@@ -289,8 +289,9 @@ impl Facts<'_> {
             && self.revision.deployers.iter().any(|other| other.site.is_cluster);
         let borrowed = self.has_borrowed_crd.then_some(Doubt::BorrowedCrd);
         let doubt = may_differ_from_catalog.then_some(Doubt::CatalogVersion).or(borrowed)?;
+        let method = self.entry.deployer.request(self.entry.manifest).method;
         let is_in_every_version = self.settings.is_thorough()
-            && unserved::faults(&self.entry.manifest.value).iter().any(|it| it.field == error.field);
+            && unserved::faults(&self.entry.manifest.value, method).iter().any(|it| it.field == error.field);
         (!is_in_every_version).then_some(doubt)
     }
 

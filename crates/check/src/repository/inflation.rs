@@ -60,7 +60,7 @@ impl Inflation {
         let namespace = given(entry, &["namespace"]).unwrap_or(&self.namespace);
         let mut release =
             Release::declared(&owner, chart, given(entry, &["releaseName"]).unwrap_or("release-name"), namespace);
-        release.sets_namespace = false;
+        release.target_namespace.clear();
         release.is_kustomized = true;
         release.values = self.main_values(context, &release, &owner, build)?;
         for name in list(entry, &["additionalValuesFiles"]).iter().filter_map(Value::as_str) {

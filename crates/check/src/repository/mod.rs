@@ -1,6 +1,7 @@
 //! Reads a repository as it would be applied: kustomizations built, charts rendered and variables substituted.
 
 mod absent;
+mod additions;
 mod argo;
 mod build;
 mod build_options;

@@ -4,7 +4,7 @@
 //! the entries that need the network or a plugin, and links to the files that they name.
 
 use super::build::plain_file;
-use super::fields::{given, list, merge, nodes, text};
+use super::fields::{given, list, nodes, text};
 use super::flux;
 use super::inflation::Inflation;
 use super::paths::{self, Names};
@@ -192,14 +192,7 @@ impl<'a> Planner<'a> {
         let root = self.plan.kustomizations.entry(directory.to_owned()).or_default();
         let origins = map! { "buildMetadata" => vec!["originAnnotations"] };
         for (key, value) in additions.into_iter().chain([origins]).flatten() {
-            match (root.get_mut(&key), value) {
-                (Some(Value::Array(own)), Value::Array(added)) => {
-                    own.retain(|entry| key != "images" || added.iter().all(|new| new.get("name") != entry.get("name")));
-                    own.extend(added);
-                }
-                (Some(own @ Value::Object(_)), added) => merge(own, &added),
-                (_, value) => root.set_at(&[&key], value),
-            }
+            super::additions::add(root, self.tool, &key, value);
         }
         self.plan
     }

@@ -7,6 +7,7 @@ use super::fields::{entries, list, spec_of, text};
 use crate::field;
 use crate::finding::{Diagnostic, Severity};
 use crate::input::type_of;
+use crate::inventory::Method;
 use crate::unknown::has_placeholder;
 use object::Value;
 
@@ -153,7 +154,7 @@ pub(super) fn other_fields_at(type_name: &str, path: &str, value: &Value) -> Vec
 }
 
 /// Returns the errors that every version of the CRD reports for an object of Argo CD or Flux.
-pub(crate) fn rejections(object: &Value) -> Vec<Diagnostic> {
+pub(crate) fn rejections(object: &Value, method: Method) -> Vec<Diagnostic> {
     let (group, _, kind) = type_of(object);
     if group != "argoproj.io" && !group.ends_with(".toolkit.fluxcd.io") {
         return Vec::new();
@@ -163,6 +164,12 @@ pub(crate) fn rejections(object: &Value) -> Vec<Diagnostic> {
         faults.extend(malformed_fields_at("Application", "spec.template.spec", template));
     }
     let spec = spec_of(object);
+    // Only this request keeps a null. A list has no default that would take its place.
+    if method == Method::ServerSide {
+        let nulls =
+            leaves(kind, "spec", spec).into_iter().filter(|it| it.type_name == Some(ITEMS) && it.value.is_null());
+        faults.extend(nulls.map(|leaf| (leaf.path, "must be a list, because server-side apply keeps a null")));
+    }
     let is_absent = |key| spec.get(key).is_none_or(Value::is_null);
     if kind == "HelmRelease" && spec.as_object().is_some() && is_absent("chart") && is_absent("chartRef") {
         faults.push(("spec".to_owned(), "either chart or chartRef must be set"));
@@ -188,7 +195,8 @@ fn unknown_version(object: &Value) -> Option<Diagnostic> {
 pub(super) fn malformed_fields_at(type_name: &str, path: &str, value: &Value) -> Vec<(String, &'static str)> {
     let demand = |leaf: &Leaf| match (leaf.type_name?, leaf.value) {
         (_, Value::String(text)) if has_placeholder(text) => None,
-        (TEXT, Value::String(_)) | (FLAG, Value::Bool(_)) | (ITEMS, Value::Array(_)) | ("" | LIVE | HOLD, _) => None,
+        (TEXT, Value::String(_)) | (FLAG, Value::Bool(_)) | ("" | LIVE | HOLD, _) => None,
+        (ITEMS, Value::Array(_) | Value::Null) => None,
         (SPAN, Value::String(text)) if is_span(text) => None,
         (COUNT, Value::Int(_) | Value::Float(_)) => None,
         (ABSENT, _) => Some("Required value"),
@@ -256,11 +264,12 @@ fn leaves<'a>(type_name: &str, path: &str, value: &'a Value) -> Vec<Leaf<'a>> {
                 let required = REQUIRED.iter().filter(|(name, _)| *name == type_name).flat_map(|(_, keys)| *keys);
                 let absent = required.filter(|key| value.get(key).is_none_or(Value::is_null));
                 pending.extend(absent.map(|key| (ABSENT, field::child(&path, key), &Value::Null)));
-                for (key, value) in entries(value, &[]).filter(|(_, child)| !child.is_null()) {
+                for (key, value) in entries(value, &[]) {
                     let path = field::child(&path, key);
                     match fields_of(type_name).find(|(name, _)| [key, "*"].contains(name)) {
                         // An empty value has no effect, but it can have the wrong type.
                         None | Some((_, "" | LIVE | HOLD)) if !is_set(value) => {}
+                        Some((_, inner)) if value.is_null() && inner != ITEMS && item_type(inner).is_none() => {}
                         Some((_, inner)) => pending.push((inner, path, value)),
                         None => found.push(Leaf { path, type_name: None, value }),
                     }

@@ -51,6 +51,22 @@ impl<'a> JsonSchemas<'a> {
         }
     }
 
+    /// Returns the errors that a valid object has under server-side apply, which keeps the nulls that other requests drop.
+    pub fn validate_nulls(&self, object: &Value) -> Vec<Diagnostic> {
+        let Ok(Some(Schema::Structural { version, .. })) = &*self.lookup(type_of(object)) else { return Vec::new() };
+        let mut object = object.clone();
+        object.remove_at(&["status"]);
+        if version.complete(&mut object).is_err() {
+            return Vec::new();
+        }
+        let errors = version.validate(&object).errors.into_iter().map(|error| error.to_string());
+        let diagnostic = |message: String| {
+            let (field, detail) = message.split_once(": ")?;
+            detail.starts_with(r#"Invalid value: "null""#).then(|| Diagnostic::invalid(field, detail))
+        };
+        errors.filter_map(diagnostic).collect()
+    }
+
     /// Returns the errors that a valid object has as an update of `old`, such as a change of an immutable field.
     pub fn validate_update(&self, object: &Value, old: &Value) -> Vec<Diagnostic> {
         let Ok(Some(Schema::Structural { version, .. })) = &*self.lookup(type_of(object)) else { return Vec::new() };

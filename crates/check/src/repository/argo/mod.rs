@@ -2,6 +2,7 @@
 
 mod environment;
 mod generators;
+mod overrides;
 mod plain;
 mod refusals;
 mod release;
@@ -9,16 +10,16 @@ mod set;
 
 pub(super) use set::{generate, name_cluster_placeholders};
 
-use super::fields::{entries, given, is_true, list, merge, nodes, scalar, text};
+use super::fields::{entries, given, is_true, list, nodes, scalar, text};
 use super::helm::{Location, Owner, Release, RemoteChart};
 use super::plan::kustomization_file;
 use super::source_paths::GitSource;
 use super::{Build, Context, paths, understood, wildcard};
 use crate::coverage::Gap;
-use crate::finding::{Finding, Severity};
+use crate::finding::Severity;
+use crate::input::Manifest;
 use crate::input::files::KUSTOMIZATIONS;
 use crate::input::place::Fragment;
-use crate::input::{Manifest, file};
 use crate::inventory::Opaque;
 use crate::proof::Doubt;
 use crate::unknown::is_unknown_at;
@@ -259,35 +260,6 @@ impl Source<'_> {
         sources.chain(values.flat_map(|path| self.possible_paths(&path))).collect()
     }
 
-    /// Returns the source with the override files of its directory, which Argo CD Image Updater writes, or records that
-    /// one is malformed.
-    fn with_overrides(&self, directory: &Path, build: &mut Build) -> Option<Value> {
-        let mut source = self.value.clone();
-        let names =
-            [".argocd-source.yaml".to_owned(), format!(".argocd-source-{}.yaml", self.application.value.name())];
-        for file in names.iter().map(|name| directory.join(name)).filter(|file| file.is_file()) {
-            let name = self.context.names.of(&file);
-            let locate = |severity, message: String| Finding::in_file(severity, &name, 0, message);
-            let content = file::fragments(&file, &name).map(|all| all.into_iter().next().map(|first| first.value));
-            build.covered.insert(file);
-            match content {
-                Ok(None | Some(Value::Null)) => {}
-                Ok(Some(overrides @ Value::Object(_))) => {
-                    for field in understood::other_fields_at("Source", "source", &overrides) {
-                        build.unknown_field(&field, locate);
-                    }
-                    merge(&mut source, &overrides);
-                }
-                Ok(Some(_)) | Err(_) => {
-                    let message = "Argo CD fails on this file, because it is not a valid YAML mapping";
-                    build.findings.push(locate(Severity::Error, message.to_owned()));
-                    return None;
-                }
-            }
-        }
-        Some(source)
-    }
-
     fn skip(&self, gap: Gap, field: &str, reason: &str, build: &mut Build) {
         build.gap(gap, self.owner.finding(Severity::Note, field, format!("not checked: {reason}")));
     }
@@ -419,7 +391,7 @@ fn image(text: &str) -> Map {
     // A colon before the last slash starts the port of a registry.
     let (name, tag) = tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((tagged, ""));
     let fields = [("name", old.unwrap_or(name)), ("newName", name), ("newTag", tag), ("digest", digest)];
-    fields.into_iter().filter(|(_, value)| !["", "*"].contains(value)).collect()
+    fields.into_iter().filter(|(_, value)| !value.is_empty()).collect()
 }
 
 impl Directory {
@@ -428,9 +400,15 @@ impl Directory {
         explicit_types(&self.source) == ["directory"] || kustomization_file(&self.path).is_none()
     }
 
+    /// Returns its kustomization as it is written.
+    fn kustomization(&self) -> Value {
+        kustomization_file(&self.path).map(|file| super::helm::read(&file)).unwrap_or_default()
+    }
+
     /// Returns the fields that Argo CD adds to the directory's kustomization, if there are any.
     pub fn additions(&self, context: &Context<'_>) -> Option<Fragment> {
-        let options = entries(&self.source, &["kustomize"]).filter(|(key, _)| OPTIONS.contains(key));
+        let options = entries(&self.source, &["kustomize"])
+            .filter(|(key, option)| OPTIONS.contains(key) && understood::is_set(option));
         let mut value = Value::Object(options.map(|(key, option)| (key, option.clone())).collect::<Map>());
         // Argo CD also accepts a count as a string.
         for entry in value.get_mut("replicas").and_then(Value::as_array_mut).into_iter().flatten() {
@@ -445,10 +423,13 @@ impl Directory {
             value.set_at(&["images"], images.into());
         }
         let is_enabled = |option| is_true(&self.source, &["kustomize", option]);
-        if is_enabled("ignoreMissingComponents")
-            && let Some(components) = value.get_mut("components").and_then(Value::as_array_mut)
-        {
-            components.retain(|component| component.as_str().is_some_and(|path| paths::may_exist(&self.path, path)));
+        if let Some(components) = value.get_mut("components").and_then(Value::as_array_mut) {
+            let written = self.kustomization();
+            let exists = |component: &Value| component.as_str().is_some_and(|path| paths::may_exist(&self.path, path));
+            components.retain(|component| {
+                !list(&written, &["components"]).contains(component)
+                    && (!is_enabled("ignoreMissingComponents") || exists(component))
+            });
         }
         if is_enabled("labelWithoutSelector")
             && let Some(pairs) = value.remove_at(&["commonLabels"])

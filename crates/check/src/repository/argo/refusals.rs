@@ -2,9 +2,9 @@
 
 use super::{Directory, Source};
 use crate::finding::{Finding, Severity};
+use crate::repository::Build;
 use crate::repository::fields::{entries, given, is_true, scalar, text};
-use crate::repository::plan::kustomization_file;
-use crate::repository::{Build, helm};
+use crate::repository::understood::is_set;
 use crate::unknown::has_placeholder;
 use object::Value;
 use std::path::{Component, Path};
@@ -49,7 +49,7 @@ fn leaves_root(path: &Path) -> bool {
 impl Directory {
     /// Returns the reasons why Argo CD fails on the kustomization as it is written. The edited copy hides them.
     pub fn refusals(&self, has_additions: bool) -> Vec<Finding> {
-        let written = kustomization_file(&self.path).map(|file| helm::read(&file)).unwrap_or_default();
+        let written = self.kustomization();
         let is_empty = written.as_object().is_some()
             && entries(&written, &[]).all(|(key, value)| ["apiVersion", "kind"].contains(&key) || value.is_null());
         if is_empty && !has_additions {
@@ -57,7 +57,19 @@ impl Directory {
             return vec![self.owner.finding(Severity::Error, "path", message)];
         }
         let is_enabled = |option| is_true(&self.source, &["kustomize", option]);
+        let has = |option: &str| self.source.at(&["kustomize", option]).is_some_and(is_set);
         let mut findings = Vec::new();
+        if has("commonLabels") && is_enabled("labelIncludeTemplates") && !is_enabled("labelWithoutSelector") {
+            let message = "Argo CD fails on labelIncludeTemplates without labelWithoutSelector";
+            findings.push(self.owner.finding(Severity::Error, "kustomize.labelIncludeTemplates", message));
+        }
+        // Each of these options makes kustomize rewrite the file first, which drops a null.
+        let edits =
+            ["namePrefix", "nameSuffix", "images", "replicas", "commonLabels", "commonAnnotations", "namespace"];
+        if has("patches") && written.get("patches") == Some(&Value::Null) && !edits.into_iter().any(has) {
+            let message = "Argo CD cannot add to the empty `patches` of the kustomization; write `patches: []` there";
+            findings.push(self.owner.finding(Severity::Error, "kustomize.patches", message));
+        }
         for (field, force) in [("commonAnnotations", "forceCommonAnnotations"), ("commonLabels", "forceCommonLabels")] {
             if is_enabled(force) || field == "commonLabels" && is_enabled("labelWithoutSelector") {
                 continue;

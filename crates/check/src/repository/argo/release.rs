@@ -1,6 +1,6 @@
 //! The `helm` options of an Argo CD source.
 
-use super::environment::has_variable;
+use super::environment::{has_variable, is_variable};
 use super::{Source, Target};
 use crate::coverage::Gap;
 use crate::repository::fields::{given, is_true, list, scalar, text};
@@ -17,9 +17,16 @@ impl Source<'_> {
         let (application, options) = (&self.application.value, self.value.get("helm").unwrap_or(&Value::Null));
         build.releases.entry(self.owner.identity()).or_default();
         let known = |text: &&str| !text.is_empty() && self.application.is_final(text);
-        let name = given(options, &["releaseName"]).or(Some(application.name())).filter(known).unwrap_or("release");
-        let namespace = given(options, &["namespace"]).or(given(application, &["spec", "destination", "namespace"]));
-        let mut release = Release::declared(&self.owner, chart, name, namespace.filter(known).unwrap_or_default());
+        let name = given(options, &["releaseName"]).unwrap_or(application.name());
+        let destination = given(application, &["spec", "destination", "namespace"]);
+        let namespace = given(options, &["namespace"]).or(destination);
+        let [own_name, own_namespace] = [Some(name), namespace].map(|text| text.filter(known));
+        let mut release =
+            Release::declared(&self.owner, chart, own_name.unwrap_or("release"), own_namespace.unwrap_or_default());
+        // `helm.namespace` reaches only the templates.
+        release.target_namespace = destination.filter(known).unwrap_or_default().to_owned();
+        release.has_unknown_name |= own_name.is_none();
+        release.has_unknown_namespace |= own_namespace != namespace;
         build.configured_charts.extend(release.directory().cloned());
         self.add_files(list(options, &["valueFiles"]), root, &mut release, build)?;
         match options.get("valuesObject").filter(|values| !values.is_null()) {
@@ -30,7 +37,13 @@ impl Source<'_> {
                 return None;
             }
         }
-        for parameter in list(options, &["parameters"]) {
+        let files = list(options, &["fileParameters"]);
+        // A file wins over a parameter, but it is passed as a layer of values, which does not.
+        let is_overridden = |parameter: &&Value| {
+            let below = |file| text(parameter, &["name"]).strip_prefix(text(file, &["name"]));
+            files.iter().filter_map(below).any(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+        };
+        for parameter in list(options, &["parameters"]).iter().filter(|it| !is_overridden(it)) {
             let flag = if ["forceString", "forcestring"].iter().any(|key| is_true(parameter, &[key])) {
                 "--set-string"
             } else {
@@ -41,9 +54,11 @@ impl Source<'_> {
             let value = if is_list { value } else { value.replace("\\,", ",").replace(',', "\\,") };
             release.flags.push(format!("{flag}={}={value}", text(parameter, &["name"])));
         }
-        for parameter in list(options, &["fileParameters"]) {
-            let (key, name) = (text(parameter, &["name"]), text(parameter, &["path"]));
-            let file = release.directory().map(|chart| chart.join(name)).filter(|file| file.is_file());
+        for parameter in files {
+            let (key, name) =
+                (text(parameter, &["name"]), self.substitute_path(text(parameter, &["path"]), &mut release));
+            let start = release.directory().map(|chart| if name.starts_with('/') { root } else { chart });
+            let file = start.map(|start| start.join(name.trim_start_matches('/'))).filter(|file| file.is_file());
             match file.and_then(|file| std::fs::read_to_string(file).ok()).filter(|_| !key.contains(['[', '\\'])) {
                 Some(content) => {
                     let values = key
@@ -70,7 +85,7 @@ impl Source<'_> {
     fn add_files(&self, names: &[Value], root: &Path, release: &mut Release, build: &mut Build) -> Option<()> {
         let (mut entries, mut named, mut added) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
         for (index, name) in names.iter().filter_map(Value::as_str).enumerate() {
-            let (name, field) = (self.substitute(name, release), format!("helm.valueFiles[{index}]"));
+            let (name, field) = (self.substitute_path(name, release), format!("helm.valueFiles[{index}]"));
             let is_named = !paths::is_pattern(&name);
             for values in self.resolve(&name, &field, root, release, build)? {
                 if is_named && let Values::File(file) = &values {
@@ -135,9 +150,19 @@ impl Source<'_> {
         Some(files.into_iter().map(Values::File).collect())
     }
 
+    /// Like [`Source::substitute`], for a path that can start with the `$ref` of another source.
+    fn substitute_path(&self, written: &str, release: &mut Release) -> String {
+        match written.strip_prefix('$').and_then(|rest| rest.split_once('/')) {
+            Some((alias, path)) if !is_variable(alias.trim_start_matches('{')) => {
+                format!("${alias}/{}", self.substitute(path, release))
+            }
+            _ => self.substitute(written, release),
+        }
+    }
+
     /// Replaces the variables of Argo CD's build environment.
     fn substitute(&self, written: &str, release: &mut Release) -> String {
-        let text = self.expand(written, &release.namespace);
+        let text = self.expand(written);
         if has_variable(&text) { release.unknowns.placeholder(&text) } else { text }
     }
 }

@@ -239,7 +239,7 @@ fn is_mistake(cause: &Unavailable) -> bool {
 
 fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
     let mut seen = std::collections::HashSet::new();
-    for application in applications.iter().filter(|it| it.doubt.is_none()) {
+    for application in applications.iter().filter(|it| it.doubt.is_none() || !it.is_open && !it.is_approximate) {
         let name = application.value.name();
         let is_valid = match application.is_open {
             true => may_become_valid(name),
@@ -250,7 +250,12 @@ fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
             true if application.is_open || seen.insert(name) => continue,
             true => "is generated more than once",
         };
-        owner.fail("template.metadata.name", &format!("the Application name {name:?} {fault}"), build);
+        let message = format!("the Application name {name:?} {fault}");
+        let (severity, message) = match application.doubt {
+            Some(doubt) => (Severity::Warning, format!("{message}; {}", doubt.reason())),
+            None => (Severity::Error, message),
+        };
+        build.findings.push(owner.finding(severity, "template.metadata.name", message));
     }
 }
 
@@ -333,7 +338,7 @@ impl Instance<'_> {
     }
 }
 
-/// Replaces each key and string. `render` also receives the keys that lead to it.
+/// Replaces each key and string, and drops each null field, as Argo CD does. `render` also receives the keys that lead to it.
 fn map_strings<E>(
     value: &Value,
     path: &[&str],
@@ -345,7 +350,10 @@ fn map_strings<E>(
         Value::Array(items) => {
             Value::Array(items.iter().map(|it| map_strings(it, path, render)).collect::<Result<_, _>>()?)
         }
-        Value::Object(fields) => Value::Object(fields.iter().map(field).collect::<Result<_, E>>()?),
+        Value::Object(fields) => {
+            let kept = fields.iter().filter(|(_, value)| !value.is_null());
+            Value::Object(kept.map(field).collect::<Result<_, E>>()?)
+        }
         other => other.clone(),
     })
 }

@@ -215,7 +215,7 @@ impl Kustomization {
     /// Returns the fields that Flux adds to the kustomization of `directory`.
     pub fn additions(&self, directory: &Path) -> Fragment {
         let spec = self.manifest.value.get("spec").and_then(Value::as_object).into_iter().flat_map(Map::iter);
-        let added = spec.filter_map(|(key, value)| match key {
+        let added = spec.filter(|(_, value)| super::understood::is_set(value)).filter_map(|(key, value)| match key {
             "targetNamespace" => Some(("namespace", value.clone())),
             "components" | "images" | "namePrefix" | "nameSuffix" | "patches" => Some((key, value.clone())),
             _ => None,

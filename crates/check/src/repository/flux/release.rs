@@ -253,7 +253,11 @@ impl<'a> Reader<'a> {
             self.owner.fail(&source.field, message, self.build);
         }
         let flag = match text.filter(|_| !is_secret) {
-            Some(text) if is_true(entry, &["literal"]) => format!("--set-literal={path}={text}"),
+            // `--set-literal` would take the escapes in the path literally too.
+            Some(text) if is_true(entry, &["literal"]) => {
+                let escaped = text.replace('\\', "\\\\").replace(',', "\\,").replace('{', "\\{");
+                format!("--set-string={path}={escaped}")
+            }
             Some(text) if is_quoted(&text) => format!("--set-string={path}={}", text.trim_matches(['\'', '"'])),
             Some(text) => format!("--set={path}={text}"),
             None => format!("--set={path}={}", release.unknowns.placeholder(&format!("<{}>", source.key))),

@@ -1,4 +1,4 @@
-//! Finds the facts about the cluster that can reach a failure in a chart's templates.
+//! Finds the facts about the cluster that can reach a failure or a choice in a chart's templates.
 //!
 //! A fact reaches an action through its arguments, the variables and helpers among them, and the conditions around it.
 
@@ -12,7 +12,27 @@ pub(super) enum ClusterFact {
     Version,
     Apis,
     Objects,
+    ReleaseName,
+    ReleaseNamespace,
 }
+
+/// The functions that compare a text, or select by it, and so treat a stand-in unlike the real one.
+const SELECTORS: [&str; 14] = [
+    "contains",
+    "dig",
+    "eq",
+    "get",
+    "has",
+    "hasKey",
+    "hasPrefix",
+    "hasSuffix",
+    "index",
+    "ne",
+    "pick",
+    "pluck",
+    "regexMatch",
+    "splitList",
+];
 
 /// The origin of a value.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,6 +54,8 @@ struct Step<'a> {
     helpers: Vec<&'a str>,
     /// The start of the message of each `fail` and `required`. It is empty if the message is computed.
     messages: Vec<String>,
+    /// Whether it compares its arguments, or selects by them.
+    selects: bool,
 }
 
 impl<'a> Step<'a> {
@@ -81,6 +103,16 @@ pub(super) fn facts_behind(templates: &[(String, String)], cause: &str) -> BTree
         inputs.extend(raised.unwrap_or_else(|| step.result()));
     }
     flow.facts(inputs)
+}
+
+/// Returns the facts that the templates compare with something, or by which they select a value or a file.
+pub(super) fn deciding_facts(templates: &[(String, String)]) -> BTreeSet<ClusterFact> {
+    let mut flow = Flow::default();
+    templates.iter().for_each(|(file, text)| flow.add_file(file, text));
+    let selections = flow.steps.iter().filter(|step| step.selects);
+    let inputs = selections
+        .flat_map(|step| step.arguments.iter().copied().chain(step.helpers.iter().map(|it| Input::Helper(it))));
+    flow.facts(inputs.collect())
 }
 
 /// The path of a template in its chart, a line, and the byte in that line.
@@ -188,7 +220,14 @@ fn read_step<'a>(file: &'a str, span: Range<usize>, tokens: &[Token<'a>], blocks
     let raises = tokens.iter().enumerate().filter(|(_, token)| matches!(token, Token::Word("fail" | "required")));
     let messages = raises.map(|(position, _)| start_of_message(tokens.get(position + 1))).collect();
     let guard = blocks.iter().flat_map(|block| &block.guard).copied().collect();
-    Step { file, span, guard, arguments, helpers, messages }
+    Step { file, span, guard, arguments, helpers, messages, selects: selects(tokens) }
+}
+
+fn selects(tokens: &[Token]) -> bool {
+    // The usual helper for a full name asks whether the release's name contains the chart's, only to avoid repeating it.
+    let is_about_repetition = matches!(tokens, [Token::Word("if"), Token::Word("contains"), Token::Word("$name"), _]);
+    let reads_file = tokens.iter().filter_map(Token::word).any(|word| word.contains(".Files."));
+    reads_file || has_word(tokens, &SELECTORS) && !is_about_repetition
 }
 
 /// Returns the first words of a literal message, as they appear in the error.
@@ -204,6 +243,8 @@ fn fact_in(word: &str) -> Option<ClusterFact> {
         "lookup" => Some(ClusterFact::Objects),
         _ if word.contains(".KubeVersion") => Some(ClusterFact::Version),
         _ if word.contains(".APIVersions") => Some(ClusterFact::Apis),
+        _ if word.ends_with(".Release.Name") => Some(ClusterFact::ReleaseName),
+        _ if word.ends_with(".Release.Namespace") => Some(ClusterFact::ReleaseNamespace),
         _ => None,
     }
 }

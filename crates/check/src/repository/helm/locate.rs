@@ -58,8 +58,8 @@ pub(super) fn add(
             let severity = if release.lacks_values() { Severity::Warning } else { Severity::Error };
             build.findings.push(manifest.finding(Diagnostic::new(severity, "", message)));
         }
-        if release.sets_namespace {
-            manifest.default_namespace(&release.namespace);
+        if !release.target_namespace.is_empty() {
+            manifest.default_namespace(&release.target_namespace);
         }
         !is_plain
     });

@@ -85,8 +85,11 @@ pub(super) struct Release {
     pub name: String,
     /// Empty for the default namespace of the check.
     pub namespace: String,
-    /// Whether objects without a namespace get that of the release.
-    pub sets_namespace: bool,
+    /// Whether the name, or the namespace, stands in for one that the repository does not determine.
+    pub has_unknown_name: bool,
+    pub has_unknown_namespace: bool,
+    /// The namespace of the objects that name none. If it is empty, they stay as they are.
+    pub target_namespace: String,
     /// The last layer has the highest precedence.
     pub values: Vec<Values>,
     /// The layers that come from Secrets.
@@ -181,7 +184,9 @@ impl Release {
             has_digest: false,
             name: name.to_owned(),
             namespace: namespace.to_owned(),
-            sets_namespace: false,
+            has_unknown_name: crate::unknown::has_placeholder(name),
+            has_unknown_namespace: crate::unknown::has_placeholder(namespace),
+            target_namespace: String::new(),
             values: Vec::new(),
             secret_values: Vec::new(),
             replaces_defaults: false,
@@ -203,7 +208,7 @@ impl Release {
         unknowns.inherit(&owner.manifest.unknowns);
         Release {
             owner: Some(owner.clone()),
-            sets_namespace: !namespace.is_empty(),
+            target_namespace: namespace.to_owned(),
             unknowns,
             ..Release::new(chart, name, namespace)
         }

@@ -445,6 +445,13 @@ impl<'a> Rendering<'a> {
             self.build.opaque(Opaque::Lookup, Vec::new());
         }
         self.reads_version = reads.reads_version;
+        let facts = LazyCell::new(|| super::flow::deciding_facts(&templates));
+        if self.inspects_chart
+            && (release.has_unknown_name && facts.contains(&ClusterFact::ReleaseName)
+                || release.has_unknown_namespace && facts.contains(&ClusterFact::ReleaseNamespace))
+        {
+            self.build.opaque(Opaque::Variables, Vec::new());
+        }
         if self.inspects_record && (context.sources.reviews || !context.previous.is_empty()) {
             let defaults = release.file_of_chart(context, "values.yaml").unwrap_or_default();
             self.reads_revision = revision::is_read(release, &defaults, &templates, context.sources.reviews);

@@ -34,6 +34,7 @@ mod references;
 mod refusals;
 mod releases;
 mod renames;
+mod renderers;
 mod sets;
 mod stand_ins;
 mod supplies;
