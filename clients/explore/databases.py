@@ -60,6 +60,8 @@ def reconcile(name: str) -> None:
         return
     metadata = database["metadata"]
     if "deletionTimestamp" in metadata:
+        if "deregisters" in BUGS:
+            send("GET", f"{SECRETS}/{database['status']['secret']}")
         scale(name, 0)
         send("PUT", path, database | {"metadata": metadata | {"finalizers": []}})
         return

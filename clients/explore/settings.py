@@ -2,7 +2,7 @@
 """A second operator, which polls. It copies the spec of each Database to a ConfigMap with a random ID, and can serve a webhook.
 
 It is correct unless its arguments name some of the planted bugs. `awaits-dependent`, `basic-tier`, `cleans-up-job`, `copies-token`, `defaults`, `delegates`, `execs`, `exports`, `external`, `fails-without-crd`, `finalizes`,
-`injects-ca`, `installs`, `keeps-secret`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `suspends`, `tidies`, `token` and `warns` select other correct behavior.
+`injects-ca`, `installs`, `keeps-secret`, `large`, `loses-lease`, `needs-crd`, `never-shrinks`, `notices-deletion`, `omits-readiness`, `one-replica`, `orphans`, `pauses`, `reports-failover`, `reports-peers`, `shares-peers`, `suspends`, `tidies`, `token` and `warns` select other correct behavior.
 """
 
 import base64
@@ -159,6 +159,10 @@ def reconcile(database: Json) -> None:
     if "keeps-settings" in BUGS:
         data = old | data
     owner = {"apiVersion": "example.com/v1", "kind": "Database", "name": name, "uid": uid}
+    if "blocks-owner" in BUGS:
+        if "notices-deletion" in BUGS and "deletionTimestamp" in database["metadata"]:
+            return
+        owner["blockOwnerDeletion"] = True
     body = {"metadata": {"name": name, "ownerReferences": [owner]}, "data": data}
     if "repairs-first" in BUGS and not old:
         body = first_bodies.setdefault(uid, body)
@@ -290,6 +294,16 @@ def reconcile(database: Json) -> None:
             send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}, "data": backup_settings}, tolerated=409)
         elif find(f"{CONFIG_MAPS}/backup"):
             send("DELETE", f"{CONFIG_MAPS}/backup")
+    if "keeps-backup" in BUGS:
+        has_backup = "backup" in database["spec"]
+        if has_backup:
+            send("POST", CONFIG_MAPS, {"metadata": {"name": "backup", "ownerReferences": [owner]}}, tolerated=409)
+        condition = {"type": "BackupReady", "status": str(has_backup), "reason": "Scheduled" if has_backup else "NotConfigured"}
+        send("PUT", f"{DATABASES}/{name}/status", database | {"status": {"phase": "Running", "conditions": [condition]}}, tolerated=409)
+    if "leaks-firewall" in BUGS and database["spec"].get("ddosProtection"):
+        send("POST", CONFIG_MAPS, {"metadata": {"name": f"{name}-firewall"}}, tolerated=409)
+    elif "leaks-firewall" in BUGS:
+        send("DELETE", f"{CONFIG_MAPS}/{name}-firewall", tolerated=404)
     if "stores-backup" in BUGS and database["spec"]["backup"]["enabled"]:
         send("POST", SECRETS, {"metadata": {"name": name}, "stringData": {"login": database["spec"]["backup"]["login"]}}, tolerated=409)
     elif "stores-backup" in BUGS:

@@ -845,6 +845,45 @@ def test_an_edit_may_protect_its_resource_from_deletion(work: Path) -> None:
     assert json.loads(explore(work, 0, *arguments, "small.yaml", "-ojson").stdout)["fields"]["Database:spec.protected"] == "applied"
 
 
+@long
+def test_an_edit_that_mentions_a_protection_is_followed_by_a_deletion(work: Path) -> None:
+    arguments = [with_switches(work, "ddosProtection"), "--operator=./settings.py leaks-firewall", "--edits=2", "--oracle=history,deletion"]
+    output = explore(work, 1, *arguments, "--perturbations=1", "small.yaml").stdout
+    expect(output, "ConfigMap default/db-firewall is left behind without any fault", "with spec.ddosProtection=true")
+
+
+@long
+def test_a_removed_part_that_stays_is_no_result_although_its_condition_turns_false(work: Path) -> None:
+    (work / "db").write_text((HERE / "small.yaml").read_text().replace("replicas: 1", "replicas: 1, backup: {keep: 1}"))
+    crd = with_field(work, "backup: {type: object, required: [keep], properties: {keep: {type: integer}}}")
+    result = explore(work, 2, crd, "--operator=./settings.py keeps-backup", "--edits=3", "--perturbations=1", f"{work}/db")
+    expect(result.stderr, "may ignore", "(without spec.backup)", "ConfigMap default/backup is left behind")
+
+
+@long
+def test_an_operator_must_not_recreate_the_children_of_a_deleted_resource(work: Path) -> None:
+    arguments = ["--operator=./settings.py blocks-owner", "--oracle=deletion", "--perturbations=1", "small.yaml"]
+    expect(explore(work, 1, *arguments).stdout, "is stuck on foregroundDeletion", "(in the foreground)", "keeps recreating ConfigMap default/db")
+    for file in [work / "1.yaml", FIXTURE.with_name("replay-2-foreground.yaml")]:
+        expect(explore(work, 1, f"--replay={file}").stdout, "keeps recreating")
+    for bugs in ["blocks-owner notices-deletion", ""]:
+        explore(work, 0, f"--replay={work}/1.yaml", f"--operator=./settings.py {bugs}")
+
+
+@long
+def test_a_finalizer_must_not_need_a_child_that_a_foreground_deletion_removes(work: Path) -> None:
+    arguments = ["--oracle=deletion", "--perturbations=1", "small.yaml", "delete:small.yaml"]
+    expect(explore(work, 1, "--operator=./databases.py deregisters", *arguments).stdout, "is stuck on example.com/claims", "(in the foreground)")
+    explore(work, 0, "--operator=./databases.py", *arguments)
+
+
+@long
+def test_no_fault_is_blamed_for_the_order_of_the_garbage_collector(work: Path) -> None:
+    invariant = "--invariant=!objects.exists(o, o.metadata.name == 'db-0') || objects.exists(o, o.kind == 'ConfigMap' && o.metadata.name == 'db')"
+    result = explore(work, 2, "--operator=./settings.py one-replica", invariant, "small.yaml")
+    expect(result.stdout, "cannot serve as a probe", "ConfigMap default/db (which the garbage collector may remove first)")
+
+
 def test_what_the_operator_adds_to_a_workload_of_the_user_is_no_default(work: Path) -> None:
     template = "{metadata: {labels: {a: b}}, spec: {containers: [{name: shop, image: shop}]}}"
     spec = f"{{selector: {{matchLabels: {{a: b}}}}, template: {template}}}"
@@ -1363,6 +1402,17 @@ def test_a_write_that_does_not_read_back_is_no_result(work: Path) -> None:
     explore(work, 0, *arguments, "--operator=./versions.py drops-tier", "--accept=destructive")
 
 
+@long
+def test_a_conversion_must_keep_an_explicit_zero(work: Path) -> None:
+    (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 0, debug: false}}")
+    scenario = {"operator": "./versions.py drops-zeros", "steps": [f"{work}/db.yaml"]}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": scenario}))
+    arguments = [f"--replay={work}/replay", "--setup=versions.yaml", "--webhooks", "--ignore=Database:spec.debug"]
+    [doubt] = json.loads(explore(work, 2, *arguments, "-ojson").stdout)["doubts"]
+    expect(doubt["message"], "spec.size of Database default/db does not read back", "with a pointer")
+    explore(work, 0, *arguments, "--ignore=Database:spec.size")
+
+
 def test_a_conversion_must_keep_the_status(work: Path) -> None:
     (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": {"operator": "./versions.py once ignores-conflict drops-phase", "steps": ["small.yaml"]}}))
     arguments = [f"--replay={work}/replay", "--setup=versions.yaml", "--webhooks"]
@@ -1561,17 +1611,28 @@ def test_the_time_limit_ends_a_setup_that_waits_for_a_webhook(work: Path) -> Non
 
 def test_a_time_limit_that_ends_before_any_run_is_named(work: Path) -> None:
     expect(explore(work, 2, "--operator=./settings.py", "--time=1ns", "small.yaml").stderr, "--time ended before the first run")
-    expect(explore_project(work, 2, {}, "--operator=true", "--time=1ns").stderr, "--time ended during the build of the project")
 
 
-def test_the_time_limit_ends_a_build_with_its_processes(work: Path) -> None:
+def test_a_build_does_not_count_against_the_time_limit(work: Path) -> None:
+    go = '[ "$1" = build ] || exit 0; sleep 1; touch built'
+    expect(explore_project(work, 2, {}, "--time=1ns", go=go).stderr, "--time ended before the first run")
+    assert (work / "built").exists()
+
+
+def test_a_signal_ends_a_build_with_its_processes(work: Path) -> None:
     os.mkfifo(work / "pipe")
     for tool in ["kustomize", "go"]:
         # The reader ends when the last process of the build has exited.
         with subprocess.Popen(["timeout", "300", "cat", work / "pipe"], stdout=subprocess.DEVNULL) as reader:
-            result = explore_project(work, 2, {}, "--time=5s", **{tool: "sleep 900 >pipe & wait"})
-            expect(result.stderr, "--time ended during the build of the project")
+            explore_project(work, 130, {}, **{tool: "exec >pipe; sleep 900 & kill -INT $PPID; wait"})
             assert reader.wait() == 0, tool
+
+
+@long
+def test_a_pass_requires_exactly_the_selected_perturbations(work: Path) -> None:
+    arguments = ["--operator=./databases.py", "--perturbations=3", "small.yaml", "-ojson"]
+    first, second = (json.loads(explore(work, 0, *arguments, jobs).stdout) for jobs in ["--jobs=1", "--jobs=3"])
+    assert first["tested"] == first["planned"] == 3 and first["unselected"] == second["unselected"] != [], (first, second)
 
 
 def test_only_the_text_omits_hints(work: Path) -> None:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The second operator with a conversion webhook. Version 2 of a Database has `size` in the place of `replicas`.
 
-It is correct unless its arguments have `drops-phase`, `drops-tier` or `fails-on-debug`.
+It is correct unless its arguments have `drops-phase`, `drops-tier`, `drops-zeros` or `fails-on-debug`.
 """
 
 import settings  # type: ignore[import-not-found]
@@ -10,8 +10,7 @@ from databases import BUGS, Json  # type: ignore[import-not-found]
 
 def convert(database: Json, version: str) -> Json:
     names = {"size": "replicas"} if version.endswith("v1") else {"replicas": "size"}
-    # Go leaves out the zero values.
-    spec = {names.get(key, key): value for key, value in database.get("spec", {}).items() if value}
+    spec = {names.get(key, key): value for key, value in database.get("spec", {}).items() if value or "drops-zeros" not in BUGS}
     if "drops-tier" in BUGS:
         spec.pop("tier", None)
     if "drops-phase" in BUGS:

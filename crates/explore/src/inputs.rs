@@ -53,6 +53,7 @@ pub(crate) fn key(actions: &[Action]) -> String {
     let mut key = String::new();
     for action in actions.iter().filter(|action| !action.manifests.is_empty()) {
         key.push(if matches!(action.step, Step::Delete(_)) { '-' } else { '+' });
+        key.extend(action.is_foreground.then_some('!'));
         action.manifests.iter().for_each(|manifest| object::json::write(&mut key, &manifest.object));
     }
     key

@@ -1,8 +1,9 @@
 //! The user's CEL expressions, which must be true after every commit.
 
 use crate::Error;
+use crate::edit::to_json;
 use crate::error::Cause;
-use crate::state::{Symptom, redact};
+use crate::state::{Id, Symptom, redact};
 use cel::env::{Env, VariableDecl};
 use cel::interpret::{Limits, Program};
 use cel::library::ExpressionSet;
@@ -46,6 +47,23 @@ impl Invariant {
         })
     }
 
+    /// Evaluates it after a commit, unless it is about another kind.
+    fn evaluate<'a>(
+        &'a self,
+        object: &Value,
+        variables: &'a [(&'static str, Cel<'a>); 4],
+    ) -> Option<Result<bool, String>> {
+        let kind = object.str_at(&["kind"]).unwrap_or_default();
+        if self.kind.as_ref().is_some_and(|own| !own.eq_ignore_ascii_case(kind)) {
+            return None;
+        }
+        Some(match self.program.eval(variables, Limits::cost(MAX_COST)).result {
+            Ok(Cel::Bool(holds)) => Ok(holds),
+            Ok(_) => Err("the result is not a bool".to_owned()),
+            Err(error) => Err(error.to_string()),
+        })
+    }
+
     /// Returns why the runs so far have not established the invariant.
     pub fn problem(&self) -> Option<String> {
         let text = &self.text;
@@ -73,6 +91,8 @@ fn program(expression: &str) -> Result<Program, Cause> {
 pub(crate) struct Monitor {
     invariants: Arc<[Invariant]>,
     objects: BTreeMap<Key, Value>,
+    /// The UIDs of the deleted objects.
+    gone: BTreeSet<String>,
     /// Whether commits are checked. Those of the setup are not.
     pub is_active: bool,
     /// The object that a fault is about to delete.
@@ -88,6 +108,7 @@ impl Monitor {
         Monitor {
             invariants,
             objects: BTreeMap::new(),
+            gone: BTreeSet::new(),
             is_active: false,
             victim: None,
             excused: BTreeSet::new(),
@@ -123,40 +144,78 @@ impl Monitor {
             Some(new) => self.objects.insert(key.clone(), new.clone()),
             None => self.objects.remove(key),
         };
+        self.gone.extend(new.is_none().then(|| uid(object).to_owned()));
         if !self.is_active {
             return;
         }
-        let variables = [
-            ("object", dynamic(object)),
-            ("oldObject", old.as_ref().map_or(Cel::Null, dynamic)),
-            ("objects", Cel::list(self.objects.values().map(dynamic).collect::<Vec<_>>())),
-            ("operation", Cel::borrowed(operation)),
-        ];
-        let kind = object.str_at(&["kind"]).unwrap_or_default();
+        let variables = variables(operation, object, old.as_ref(), self.objects.values());
         let is_fault = self.victim.take_if(|victim| new.is_none() && victim == name).is_some();
-        let applies =
-            |(_, invariant): &(usize, &Invariant)| invariant.kind.iter().all(|own| own.eq_ignore_ascii_case(kind));
-        for (position, invariant) in self.invariants.iter().enumerate().filter(applies) {
+        for (position, invariant) in self.invariants.iter().enumerate() {
+            let Some(result) = invariant.evaluate(object, &variables) else { continue };
             invariant.is_evaluated.store(true, Ordering::Relaxed);
-            let error = match invariant.program.eval(&variables, Limits::cost(MAX_COST)).result {
-                Ok(Cel::Bool(true)) => {
-                    self.excused.remove(&position);
-                    continue;
-                }
-                Ok(Cel::Bool(false)) if is_fault || self.excused.contains(&position) => {
-                    self.excused.insert(position);
-                    continue;
-                }
-                Ok(Cel::Bool(false)) => {
+            match result {
+                Ok(true) => _ = self.excused.remove(&position),
+                Ok(false) if is_fault || self.excused.contains(&position) => _ = self.excused.insert(position),
+                Ok(false) => {
                     self.violation = Some(Symptom::violation(&invariant.text, format!("{noun} of {name}")));
                     return;
                 }
-                Ok(_) => "the result is not a bool".to_owned(),
-                Err(error) => redact(secrets, &error.to_string()),
-            };
-            invariant.first_error.get_or_init(|| format!("after {noun} of {name}: {error}"));
+                Err(error) => {
+                    invariant
+                        .first_error
+                        .get_or_init(|| format!("after {noun} of {name}: {}", redact(secrets, &error)));
+                }
+            }
+        }
+        if new.is_none() {
+            self.violation = self.violation_by_collection(&[object]);
         }
     }
+
+    /// Returns the violation that the garbage collector can cause after the last of some `deleted` objects, each of which
+    /// has owned the next. Its order is arbitrary, so every dependent is taken to go first, whatever this run will show.
+    fn violation_by_collection(&self, deleted: &[&Value]) -> Option<Symptom> {
+        let owner = uid(deleted.last()?);
+        let is_deleted = |other: &str| self.gone.contains(other) || deleted.iter().any(|it| uid(it) == other);
+        let remaining = || self.objects.values().filter(|object| !is_deleted(uid(object)));
+        let is_collected = |object: &&Value| {
+            let list = |field| object.at(&["metadata", field]).and_then(Value::as_array).unwrap_or_default();
+            let mut owners = list("ownerReferences").iter().filter_map(|reference| reference.str_at(&["uid"]));
+            // A finalizer can impose an order.
+            list("finalizers").is_empty() && owners.clone().any(|it| it == owner) && owners.all(is_deleted)
+        };
+        remaining().filter(is_collected).find_map(|dependent| {
+            let others = remaining().filter(|other| uid(other) != uid(dependent));
+            let variables = variables("DELETE", dependent, Some(dependent), others);
+            let violated = self.invariants.iter().enumerate().find(|(position, invariant)| {
+                !self.excused.contains(position) && invariant.evaluate(dependent, &variables) == Some(Ok(false))
+            });
+            let Some((_, invariant)) = violated else {
+                return self.violation_by_collection(&[deleted, &[dependent]].concat());
+            };
+            let name = Id::of(&to_json(dependent));
+            let commit = format!("the deletion of {name} (which the garbage collector may remove first)");
+            Some(Symptom::violation(&invariant.text, commit))
+        })
+    }
+}
+
+fn uid(object: &Value) -> &str {
+    object.str_at(&["metadata", "uid"]).unwrap_or_default()
+}
+
+fn variables<'a>(
+    operation: &'a str,
+    object: &'a Value,
+    old: Option<&'a Value>,
+    objects: impl Iterator<Item = &'a Value>,
+) -> [(&'static str, Cel<'a>); 4] {
+    [
+        ("object", dynamic(object)),
+        ("oldObject", old.map_or(Cel::Null, dynamic)),
+        ("objects", Cel::list(objects.map(dynamic).collect::<Vec<_>>())),
+        ("operation", Cel::borrowed(operation)),
+    ]
 }
 
 #[cfg(test)]
@@ -185,6 +244,42 @@ mod tests {
             monitor.commit(&Key::from(name), name, versions, &Redactor::default());
         }
         assert!(monitor.violation.is_some());
+    }
+
+    /// Creates objects such as `B<A`, a B that an A owns, and deletes some kinds in order. A `!` adds a finalizer. Returns
+    /// whether that violates the invariant that a C needs a B.
+    fn is_violated(objects: &str, deletions: &str) -> bool {
+        let text = "!objects.exists(o, o.kind == 'C') || objects.exists(o, o.kind == 'B')";
+        let mut monitor = Monitor::new(Arc::new([Invariant::compile(text).unwrap()]));
+        monitor.is_active = true;
+        let mut stored = BTreeMap::new();
+        for word in objects.split(' ') {
+            let kind = &word[..1];
+            let owners = Vec::from_iter(word.split('<').skip(1).map(|uid| serde_json::json!({"uid": uid})));
+            let finalizers = Vec::from_iter(word.contains('!').then_some("a.io/wait"));
+            let metadata = serde_json::json!({"uid": kind, "ownerReferences": owners, "finalizers": finalizers});
+            let json = serde_json::json!({"kind": kind, "metadata": metadata}).to_string();
+            monitor.commit(&Key::from(kind), kind, [None, Some(json.as_bytes())], &Redactor::default());
+            stored.insert(kind, json);
+        }
+        for kind in deletions.split(' ') {
+            monitor.commit(&Key::from(kind), kind, [Some(stored[kind].as_bytes()), None], &Redactor::default());
+        }
+        monitor.violation.is_some()
+    }
+
+    #[test]
+    fn the_order_of_the_garbage_collector_does_not_change_the_result() {
+        for (objects, deletions, expected) in [
+            ("A B<A C<A", "A B C", true),
+            ("A B<A C<A", "A C B", true),
+            ("A D<A B<D C<A", "A C D B", true),
+            ("A B<A C<A", "C A B", false),
+            ("A B!<A C<A", "A C B", false),
+            ("A D B<A<D C<A", "A C", false),
+        ] {
+            assert_eq!(is_violated(objects, deletions), expected, "{objects}: {deletions}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::checks::Strictness;
 use crate::edit::Edit;
 use crate::error::Cause;
 use crate::perturbation::{Fault, Perturbation};
-use crate::scenario::Action;
+use crate::scenario::{Action, Step};
 use crate::state::{Id, Passwords};
 use crate::{Checks, Error, Scenario};
 use serde::{Deserialize, Serialize};
@@ -37,6 +37,9 @@ pub struct Replay {
     /// The numbers of the steps that leave out the built-in objects of their files.
     #[serde(default, rename = "onlyResources", skip_serializing_if = "Vec::is_empty")]
     only_resources: Vec<usize>,
+    /// The numbers of the steps that delete their custom resources in the foreground.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    foreground: Vec<usize>,
     /// The number of objects of each kind that the operator wrote. With fewer, a replay has no result.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) children: BTreeMap<String, usize>,
@@ -68,6 +71,7 @@ impl Replay {
             is_lenient: strictness == Strictness::Lenient,
             edits: edits.collect(),
             only_resources: (1..).zip(actions).filter(|(_, it)| it.has_only_resources).map(|(step, _)| step).collect(),
+            foreground: (1..).zip(actions).filter(|(_, it)| it.is_foreground).map(|(step, _)| step).collect(),
             children: BTreeMap::new(),
         }
     }
@@ -83,6 +87,7 @@ impl Replay {
             if self.only_resources.contains(&step) {
                 *action = action.clone().only_resources();
             }
+            action.is_foreground = self.foreground.contains(&step);
             for edited in self.edits.iter().filter(|it| it.step == step) {
                 // A name with a masked password stands for the first one that looks the same.
                 let pattern = edited.edit.name.replace("***", "*");
@@ -118,7 +123,10 @@ impl Replay {
         let mut actions = actions.iter();
         (1..).zip(&self.scenario.steps).all(|(number, step)| {
             let edits = self.edits.iter().filter(|edited| edited.step == number).map(|edited| &edited.edit);
-            actions.any(|action| action.step == *step && action.edits.iter().eq(edits.clone()))
+            let is_foreground = self.foreground.contains(&number);
+            actions.any(|action| {
+                action.step == *step && action.is_foreground == is_foreground && action.edits.iter().eq(edits.clone())
+            })
         })
     }
 
@@ -164,6 +172,13 @@ impl Replay {
         if !edited.all(|step| (1..=replay.scenario.steps.len()).contains(step)) {
             return Err(Error::Expected("edits within the steps of the scenario").into());
         }
+        let is_undisturbed_deletion = |step: &usize| {
+            let step = step.checked_sub(1).and_then(|index| replay.scenario.steps.get(index));
+            matches!(step, Some(Step::Delete(_))) && replay.perturbation.is_none()
+        };
+        if !replay.foreground.iter().all(is_undisturbed_deletion) {
+            return Err(Error::Expected("only deletions in `foreground`, and no perturbation beside it").into());
+        }
         Ok(replay)
     }
 }
@@ -180,6 +195,7 @@ mod tests {
 
     const FIXTURE: &str = include_str!("../fixtures/replay-1.yaml");
     const SECOND: &str = include_str!("../fixtures/replay-2.yaml");
+    const FOREGROUND: &str = include_str!("../fixtures/replay-2-foreground.yaml");
 
     #[test]
     fn a_finding_is_part_of_the_sequences_that_have_its_steps_and_edits() {
@@ -229,7 +245,7 @@ mod tests {
     fn each_version_of_the_format_is_read_and_written() {
         let lenient = include_str!("../fixtures/replay-2-lenient.yaml");
         let pending_pods = include_str!("../fixtures/replay-2-pending-pods.yaml");
-        for fixture in [FIXTURE, SECOND, lenient, pending_pods] {
+        for fixture in [FIXTURE, SECOND, FOREGROUND, lenient, pending_pods] {
             assert_eq!(Replay::parse(fixture.as_bytes()).unwrap().to_yaml().unwrap(), fixture);
         }
     }
@@ -261,6 +277,8 @@ mod tests {
             (SECOND, "  step: 2\nonlyResources", "  step: 0\nonlyResources"),
             (SECOND, "onlyResources:\n- 1", "onlyResources:\n- 3"),
             (SECOND, "  upgradeFrom: ./settings.py\n", ""),
+            (FOREGROUND, "foreground:\n- 2", "foreground:\n- 1"),
+            (FOREGROUND, "foreground:\n- 2", "foreground:\n- 0"),
             (SECOND, "never-ready", "anything"),
         ] {
             assert!(Replay::parse(fixture.replace(old, new).as_bytes()).is_err(), "{old}");

@@ -13,8 +13,8 @@ use crate::perturbation::{Fault, Perturbation};
 use crate::pool::Meter;
 use crate::recording::{LOG, Recording};
 use crate::rig::{
-    self, Activity, Calls, Certificate, Cluster, Endpoint, Environment, LogWatch, Process, StepError, Template, Topic,
-    User, Watches, Write,
+    self, Activity, Calls, Certificate, Cluster, Endpoint, Environment, LogWatch, Process, SlowDependents, StepError,
+    Template, Topic, User, Watches, Write,
 };
 use crate::scenario::{Action, Manifest, Scenario, Step};
 use crate::state::{Baseline, Checkpoint, Id, Object, Passwords, Rules, Symptom, mask_paths};
@@ -38,6 +38,8 @@ const REACTION: Duration = Duration::from_millis(600);
 const KOPF_BACKOFF: Duration = Duration::from_secs(60);
 /// The number of additional writes after which a fault ends, because a stale cache can cause an endless loop.
 const MAX_EXTRA_WRITES: usize = 20;
+/// The number of times that a child may be created during the foreground deletion of its owner, as a stale cache causes.
+const MAX_RECREATIONS: usize = 4;
 /// How often a run is started if the operator loses its leader election.
 const ELECTIONS: usize = 3;
 
@@ -384,7 +386,10 @@ impl Run<'_> {
                     return self.assert_from(step).await;
                 }
             } else {
-                self.begin(step).await?;
+                match step.checked_sub(1).map(|index| &self.actions[index]).filter(|action| action.is_foreground) {
+                    Some(action) => self.delete_in_foreground(step, action).await?,
+                    None => self.begin(step).await?,
+                }
                 let minimum = if self.trial.is_some() { GLANCE } else { self.reaction() };
                 let time = if step == hold.step { hold.time } else { Duration::ZERO };
                 self.settle(step..step + 1, minimum, time).await?;
@@ -396,6 +401,55 @@ impl Run<'_> {
             Purpose::Screening(screening) => self.screen(screening).await,
             Purpose::Steps | Purpose::Control => Ok(()),
         }
+    }
+
+    /// Takes a step that deletes in the foreground, and keeps the deletion open until the operator has reacted to it.
+    async fn delete_in_foreground(&mut self, step: usize, action: &Action) -> Result<(), Stop> {
+        // The garbage collector now removes the children before their owner, whatever order the operator intends.
+        self.cluster.interceptor.state().journal.monitor.is_active = false;
+        let mut dependents =
+            SlowDependents::create(&self.cluster.client, action, MAX_RECREATIONS + 1).await.map_err(Error::Rig)?;
+        // The garbage collector has to know them before it sees the deletion.
+        self.wait(|run| run.clock.quiet >= GLANCE).await?;
+        // The garbage collector gets a head start, so that a finalizer always finds the children gone.
+        self.cluster.interceptor.watches.send_replace(Watches::Held { resource: None, stale: None });
+        self.begin(step).await?;
+        self.wait(|run| run.user.current().is_none()).await?;
+        self.wait(|run| run.clock.quiet >= GLANCE || run.clock.elapsed >= REACTION).await?;
+        self.cluster.interceptor.watches.send_replace(Watches::Flowing);
+        let Timing { settle, patience, .. } = self.timing();
+        let mut known = 0;
+        loop {
+            // A child that does not block its owner may be recreated for as long as the deletion is open.
+            self.wait(|run| {
+                let is_recreated = run.worst_blocker().is_some_and(|(_, count)| count > known);
+                is_recreated || run.clock.quiet >= settle || run.clock.elapsed >= settle.max(patience)
+            })
+            .await?;
+            let Some(((owner, child), count)) = self.worst_blocker().filter(|(_, count)| *count > known) else {
+                return Ok(dependents.release(&self.cluster.client, usize::MAX).await.map_err(Error::Rig)?);
+            };
+            if count > MAX_RECREATIONS {
+                let text = format!(
+                    "the operator keeps recreating {child}, which blocks the deletion; \
+                    create no children for a resource with a deletionTimestamp"
+                );
+                self.cluster.interceptor.state().journal.remark(Topic::Step, text);
+                let finalizers = Object::FOREGROUND.to_owned();
+                return Err(Stop::Diverged(vec![Symptom::Stuck { object: owner, finalizers }]));
+            }
+            known = count;
+            // The garbage collector deletes a new child only when another one goes, and it has to know the new one by then.
+            self.wait(|run| run.clock.quiet >= GLANCE || run.clock.elapsed >= REACTION).await?;
+            dependents.release(&self.cluster.client, 1).await.map_err(Error::Rig)?;
+        }
+    }
+
+    /// Returns the owner and the child that was created most often during a foreground deletion, with that number.
+    fn worst_blocker(&self) -> Option<((Id, Id), usize)> {
+        let state = self.cluster.interceptor.state();
+        let worst = state.journal.late_blockers.iter().max_by_key(|(_, count)| **count);
+        worst.map(|(ids, count)| (ids.clone(), *count))
     }
 
     /// Records the declared fields that the operator has overwritten in a settled step, if the run has no fault.

@@ -140,6 +140,8 @@ pub(crate) struct Action {
     pub changes: Vec<Edit>,
     /// Whether it leaves out the built-in objects of its file.
     pub has_only_resources: bool,
+    /// Whether it deletes its custom resources in the foreground.
+    pub is_foreground: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -196,7 +198,14 @@ impl Action {
     /// Returns a step in which Namespaces and CRDs precede the objects that may need them.
     pub fn new(step: Step, mut manifests: Vec<Manifest>) -> Action {
         manifests.sort_by_key(|it| !matches!(it.id.builtin_kind(), "Namespace" | "CustomResourceDefinition"));
-        Action { step, manifests, edits: Vec::new(), changes: Vec::new(), has_only_resources: false }
+        Action {
+            step,
+            manifests,
+            edits: Vec::new(),
+            changes: Vec::new(),
+            has_only_resources: false,
+            is_foreground: false,
+        }
     }
 
     /// Removes the fields without a value, such as `tls:`. Samples are written for `kubectl apply`, which ignores them,
@@ -230,6 +239,11 @@ impl Action {
         self
     }
 
+    /// Returns whether this step deletes one of its manifests in the foreground.
+    pub fn deletes_in_foreground(&self, manifest: &Manifest) -> bool {
+        self.is_foreground && manifest.id.builtin_kind().is_empty()
+    }
+
     /// Returns this step as it is taken after the previous one with any of its objects.
     pub fn after(&self, previous: Option<&Action>) -> Action {
         let Some(previous) = previous.filter(|previous| previous.step == self.step) else { return self.clone() };
@@ -257,7 +271,8 @@ impl Action {
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let selection = self.has_only_resources.then(|| "only its custom resources".to_owned());
-        let remarks = Vec::from_iter(self.edits.iter().map(Edit::to_string).chain(selection));
+        let propagation = self.is_foreground.then(|| "in the foreground".to_owned());
+        let remarks = Vec::from_iter(self.edits.iter().map(Edit::to_string).chain(selection).chain(propagation));
         if remarks.is_empty() { self.step.fmt(f) } else { write!(f, "{} ({})", self.step, remarks.join(", ")) }
     }
 }
@@ -414,6 +429,19 @@ impl Sequence {
         (actions.len() > self.actions.len()).then(|| Sequence::new(actions, self.actions.len() + 1))
     }
 
+    /// Returns the steps up to the last deletion of the custom resources, with that deletion in the foreground.
+    pub fn with_foreground_deletion(&self) -> Option<Sequence> {
+        let mut actions = self.with_deletion().map_or_else(|| self.actions.clone(), |sequence| sequence.actions);
+        let has_resource = |action: &Action| action.manifests.iter().any(|it| it.id.builtin_kind().is_empty());
+        actions.truncate(actions.iter().rposition(has_resource)? + 1);
+        let with_resources = actions.iter_mut().rev().filter(|action| has_resource(action));
+        for deletion in with_resources.take_while(|action| matches!(action.step, Step::Delete(_))) {
+            deletion.is_foreground = true;
+        }
+        let shared = actions.iter().position(|action| action.is_foreground)?;
+        Some(Sequence::new(actions, shared + 1))
+    }
+
     /// Returns this sequence followed by further samples, and by their deletion if `deletes` is set.
     pub fn with_samples(&self, samples: &[Action], deletes: bool) -> Sequence {
         let first_new = self.actions.len() + 1;
@@ -515,6 +543,19 @@ mod tests {
         assert_eq!(delete(&custom, "a b").unwrap(), "a b delete:b");
         assert_eq!(delete(&custom, "a delete:a"), None);
         assert_eq!(delete(MANIFEST, "a"), None);
+    }
+
+    #[test]
+    fn only_the_last_deletion_of_the_custom_resources_is_in_the_foreground() {
+        for (steps, expected) in [
+            ("a1 b1", "a1 b1 delete:b1 (in the foreground) delete:a1 (in the foreground)"),
+            ("a1 -a1", "a1 delete:-a1 (in the foreground)"),
+            ("a1 -a1 a2", "a1 delete:-a1 a2 delete:a2 (in the foreground)"),
+        ] {
+            let sequence = Sequence::new(crate::inputs::tests::steps(steps), 0);
+            assert_eq!(sequence.with_foreground_deletion().unwrap().to_string(), expected);
+        }
+        assert!(Sequence::new(vec![load(&[("a.yaml", MANIFEST)]).unwrap()], 0).with_foreground_deletion().is_none());
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Decides what an exploration has proved.
 
+use crate::checks::Strictness;
 use crate::evidence::Evidence;
 use crate::state::{Passwords, mask_paths};
 use crate::{Checks, Report};
@@ -146,15 +147,16 @@ pub(crate) fn missing_work(evidence: Evidence, checks: &Checks, is_replay: bool)
 }
 
 /// Returns the doubt that follows from the numbers of perturbations. A pass requires each selected one, because any that
-/// the time has left out may have a finding on a faster machine.
-pub(crate) fn shortfall(report: &Report) -> Option<Doubt> {
+/// the time has left out may have a finding on a faster machine. For 0.4.0, `--time` was a budget, so half are enough.
+pub(crate) fn shortfall(report: &Report, strictness: Strictness) -> Option<Doubt> {
     let Report { tested, not_run, planned, .. } = *report;
+    let optional = if strictness == Strictness::Lenient { tested } else { 0 };
     let (limit, message) = if tested == 0 && not_run > 0 {
         (None, "no perturbation was tested; raise --time".to_owned())
     } else if tested == 0 || tested < report.inapplicable.len() / 2 {
         let message = "most perturbations could not be injected, because the runs do not repeat; try a longer --settle";
         (None, message.to_owned())
-    } else if not_run > 0 {
+    } else if not_run > optional {
         let remedy = "raise --time, or select fewer with --perturbations";
         (
             Some(Limit::Incomplete),
@@ -204,7 +206,15 @@ mod tests {
         ] {
             let report =
                 Report { tested, not_run, inapplicable: vec![String::new(); inapplicable], ..Report::default() };
-            assert_eq!(shortfall(&report).map(|doubt| doubt.limit), expected, "{report:?}");
+            assert_eq!(shortfall(&report, Strictness::Strict).map(|doubt| doubt.limit), expected, "{report:?}");
+        }
+    }
+
+    #[test]
+    fn a_command_line_of_the_last_release_needs_half_of_them() {
+        for (tested, not_run, is_enough) in [(5, 5, true), (4, 6, false)] {
+            let report = Report { tested, not_run, ..Report::default() };
+            assert_eq!(shortfall(&report, Strictness::Lenient).is_none(), is_enough, "{report:?}");
         }
     }
 

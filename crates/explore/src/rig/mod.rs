@@ -2,6 +2,7 @@
 
 mod cluster;
 mod conversions;
+mod foreground;
 mod interceptor;
 mod isolation;
 mod journal;
@@ -17,6 +18,7 @@ mod webhooks;
 
 pub use cluster::Environment;
 pub(crate) use cluster::{Cluster, Template, service_account};
+pub(crate) use foreground::SlowDependents;
 pub(crate) use interceptor::Watches;
 pub(crate) use journal::{Activity, Line, Topic, Write};
 pub(crate) use log::{LogWatch, ReconcilerError};

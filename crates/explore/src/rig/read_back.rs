@@ -28,6 +28,11 @@ pub(crate) enum Loser {
         written: String,
         stored: String,
     },
+    /// The conversion has left out a zero, `false` or an empty string, whose absence may mean something else.
+    Omission {
+        written: String,
+        stored: String,
+    },
     /// The field belongs to the status, which a client of one version writes or reads in another.
     StatusConversion {
         from: String,
@@ -42,7 +47,7 @@ impl fmt::Display for LostField {
         write!(f, "{} of {} does not read back ", self.path, self.object)?;
         match &self.loser {
             Loser::Admission => f.write_str("as it was written"),
-            Loser::Conversion { written, stored } => {
+            Loser::Conversion { written, stored } | Loser::Omission { written, stored } => {
                 write!(f, "when it is written in {written} and stored in {stored}")
             }
             Loser::StatusConversion { from, to } => write!(f, "when it is converted from {from} to {to}"),
@@ -76,18 +81,51 @@ pub(super) async fn lost_fields(
     if !object.builtin_kind().is_empty() {
         return Ok(Vec::new());
     }
-    let paths = lost_paths("spec", &to_json(sent)["spec"], &response["spec"]);
-    if paths.is_empty() {
+    let sent = to_json(sent);
+    if lost_paths("spec", &sent["spec"], &response["spec"]).is_empty()
+        && omitted_zeros("spec", &Value::Null, &sent["spec"], &response["spec"]).is_empty()
+    {
         return Ok(Vec::new());
     }
     let crd = client.api(&CRDS).find("", &format!("{}.{}", resource.plural, resource.group)).await?;
     let crd = crd.as_ref().map(to_json).unwrap_or_default();
-    let storage = items(&crd["spec"]["versions"]).iter().find(|version| version["storage"] == true);
-    let stored = storage.map(|version| text(&version["name"])).filter(|name| *name != resource.version);
-    let written = resource.version.to_string();
-    let loser = stored.map_or(Loser::Admission, |name| Loser::Conversion { written, stored: name.to_owned() });
-    let lost = paths.into_iter().map(|path| LostField { object: object.clone(), path, loser: loser.clone() });
-    Ok(lost.collect())
+    let losses = losses(&crd, &resource.version, &sent["spec"], &response["spec"]);
+    Ok(losses.into_iter().map(|(path, loser)| LostField { object: object.clone(), path, loser }).collect())
+}
+
+/// Returns the paths that are lost from a `spec` which is written in one version of a CRD, each with its cause.
+fn losses(crd: &Value, version: &str, sent: &Value, response: &Value) -> Vec<(String, Loser)> {
+    let versions = items(&crd["spec"]["versions"]);
+    let lost = lost_paths("spec", sent, response).into_iter();
+    let Some(storage) = versions.iter().find(|it| it["storage"] == true && it["name"] != version) else {
+        return lost.map(|path| (path, Loser::Admission)).collect();
+    };
+    let (written, stored) = (version.to_owned(), text(&storage["name"]).to_owned());
+    let conversion = Loser::Conversion { written: written.clone(), stored: stored.clone() };
+    let omission = Loser::Omission { written, stored };
+    let own = versions.iter().find(|it| it["name"] == version).unwrap_or(&Value::Null);
+    let omitted = omitted_zeros("spec", &own["schema"]["openAPIV3Schema"]["properties"]["spec"], sent, response);
+    let omitted = omitted.into_iter().map(|path| (path, omission.clone()));
+    lost.map(|path| (path, conversion.clone())).chain(omitted).collect()
+}
+
+/// Returns the paths of the written zero values that a read value lacks, unless the schema has them as defaults.
+fn omitted_zeros(path: &str, schema: &Value, written: &Value, read: &Value) -> Vec<String> {
+    let is_omitted = match written {
+        Value::Object(fields) => {
+            let omitted = fields.iter().flat_map(|(key, field)| {
+                omitted_zeros(&format!("{path}.{key}"), &schema["properties"][key], field, &read[key])
+            });
+            return omitted.collect();
+        }
+        Value::Array(list) => list.iter().any(|item| {
+            let mut copies = items(read).iter().filter(|other| lost_paths(path, item, other).is_empty()).peekable();
+            copies.peek().is_some() && copies.all(|copy| !omitted_zeros(path, &schema["items"], item, copy).is_empty())
+        }),
+        Value::Null => false,
+        _ => read.is_null() && is_zero(written) && schema["default"] != *written,
+    };
+    if is_omitted { vec![path.to_owned()] } else { Vec::new() }
 }
 
 /// Returns the paths of the written values that a read value lacks. It may have further ones, such as defaults.
@@ -130,6 +168,24 @@ fn is_same_scalar(first: &Value, second: &Value) -> bool {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_conversion_must_keep_a_zero_value_that_is_not_the_default() {
+        let schema = json!({"properties": {"spec": {"properties": {"off": {"default": false}}}}});
+        let versions = json!([{"name": "v1", "storage": true}, {"name": "v2", "schema": {"openAPIV3Schema": schema}}]);
+        let crd = json!({"spec": {"versions": versions}});
+        let omission = Loser::Omission { written: "v2".to_owned(), stored: "v1".to_owned() };
+        for (written, read, expected) in [
+            (json!({"a": 0, "b": false, "c": {"d": ""}}), json!({}), &["spec.a", "spec.b", "spec.c.d"][..]),
+            (json!({"a": [{"b": 1, "c": 0}]}), json!({"a": [{"b": 1}]}), &["spec.a"]),
+            (json!({"a": [{"b": 1, "c": 0}, {"b": 2}]}), json!({"a": [{"b": 2}, {"b": 1, "c": 0}]}), &[]),
+            (json!({"a": 0, "b": null, "c": [], "d": {}, "off": false}), json!({"a": 0}), &[]),
+        ] {
+            let expected = Vec::from_iter(expected.iter().map(|path| (path.to_string(), omission.clone())));
+            assert_eq!(losses(&crd, "v2", &written, &read), expected, "{written}");
+            assert_eq!(losses(&crd, "v1", &written, &read), [], "{written}");
+        }
+    }
 
     #[test]
     fn only_a_value_with_a_meaning_can_be_lost() {

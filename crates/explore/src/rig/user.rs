@@ -5,7 +5,7 @@ use super::{Cluster, Load, Process, Topic, last_lines, secrets};
 use crate::edit::to_json;
 use crate::scenario::{Action, Manifest, Step};
 use crate::state::{Id, WEBHOOK_ERROR};
-use client::{Client, DeleteParams, Patch, PatchParams};
+use client::{Client, DeleteParams, Patch, PatchParams, Propagation};
 use futures_util::FutureExt;
 use object::Value;
 use std::collections::VecDeque;
@@ -149,7 +149,12 @@ pub(crate) async fn perform(client: &Client, action: &Action) -> Result<Vec<Lost
         let live = api.find(namespace, &id.name).await.map_err(rejected)?;
         if is_deletion {
             if live.is_some() {
-                api.delete(namespace, &id.name, &DeleteParams::background()).await.map_err(rejected)?;
+                let propagation = match action.deletes_in_foreground(manifest) {
+                    true => Propagation::Foreground,
+                    false => Propagation::Background,
+                };
+                let params = DeleteParams { propagation: Some(propagation), ..DeleteParams::default() };
+                api.delete(namespace, &id.name, &params).await.map_err(rejected)?;
             }
             continue;
         }

@@ -192,6 +192,21 @@ impl<'a> History<'a> {
         Ok(None)
     }
 
+    /// Checks that the deletion at the end of a sequence finishes in the foreground. The garbage collector then removes
+    /// the children while the operator still sees their owner, so the commits on the way are not compared.
+    pub fn check_foreground_deletion(&self, sequence: &Sequence) -> Result<(), Error> {
+        let run = self.run(&sequence.actions)?;
+        let stuck = reference::stuck_deletions(&run);
+        match run.symptoms.first().or(stuck.first()) {
+            Some(symptom) if symptom.is_rejected_step() => {
+                self.search.doubt(Some(Limit::Rejected), format!("`{sequence}` was not explored: {symptom}"));
+            }
+            Some(symptom) => _ = self.confirm(&sequence.actions[..run.last_step], &run, symptom)?,
+            None => {}
+        }
+        Ok(())
+    }
+
     /// Reports the finding, the doubts or the hints that follow from the comparison of a run after some steps.
     pub fn judge(&self, actions: &[Action], run: &Recording, comparison: Comparison) -> Result<Judgement, Error> {
         Ok(match comparison {

@@ -296,6 +296,10 @@ impl Search<'_> {
                 Loser::Admission => None,
                 Loser::Conversion { .. } => Some("check the conversion, both schemas and any mutating webhook"),
                 _ if rules.ignores(&field.object, &format!(".{}", field.path)) => continue,
+                Loser::Omission { .. } => Some(
+                    "keep that zero value with a pointer in both versions, or make it the default or --ignore it if \
+                    its absence means the same",
+                ),
                 Loser::StatusConversion { .. } => Some("copy that field in the conversion, or --ignore it"),
                 Loser::Operator => {
                     Some("check its omitempty tag and any conversion, patch only what changes, or --ignore it")

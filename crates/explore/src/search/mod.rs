@@ -315,7 +315,8 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
-        if let Some(doubt) = shortfall(report).filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
+        let shortfall = shortfall(report, self.runner.rules.strictness);
+        if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
             outcome.doubt(doubt, &self.checks.accept);
         }
         outcome.mask(&self.runner.passwords.into_inner(), &self.runner.secrets.into_inner())?;
@@ -347,14 +348,18 @@ impl Search<'_> {
         *stage = Stage::History;
         let history = History::new(self, &references[0]);
         let wrong_steps = history.check(references)?;
-        *stage = if self.checks.edits > 0 { Stage::Edits } else { Stage::References };
-        // A deletion after an edit proves something only if it works without one.
-        let deletion =
-            references[0].sequence.with_deletion().filter(|_| self.checks.oracles.contains(&Oracle::Deletion));
-        let deletes = deletion.is_some_and(|deletion| {
+        // A deletion in the foreground or after an edit proves something only if the plain one works.
+        let works = |deletion: &Sequence| {
             let mut checked = references.iter().zip(&wrong_steps);
-            checked.any(|(reference, wrong)| deletion.is_prefix_of(&reference.sequence) && wrong.is_none())
-        });
+            self.checks.oracles.contains(&Oracle::Deletion)
+                && checked.any(|(reference, wrong)| deletion.is_prefix_of(&reference.sequence) && wrong.is_none())
+        };
+        *stage = Stage::References;
+        if let Some(deletion) = references[0].sequence.with_foreground_deletion().filter(works) {
+            history.check_foreground_deletion(&deletion)?;
+        }
+        let deletes = references[0].sequence.with_deletion().filter(works).is_some();
+        *stage = if self.checks.edits > 0 { Stage::Edits } else { Stage::References };
         let edited = if self.checks.edits > 0 { history.try_edits(deletes)? } else { Edited::default() };
         let of_edits = self.references_of_edits(&edited.sequences, &references[0])?;
         *stage = Stage::References;

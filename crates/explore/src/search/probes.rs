@@ -143,8 +143,8 @@ impl Prober<'_> {
     }
 }
 
-/// Returns what has stopped the probe that starts at a step, with its run: an invariant in any run, because the order of the
-/// garbage collector varies, or else a rule or a finalizer in all of them.
+/// Returns what has stopped the probe that starts at a step, with its run: an invariant in any run, or else a rule or a
+/// finalizer in all of them.
 fn obstacle(runs: &[Recording], first: usize) -> Option<(&Recording, &Symptom)> {
     let obstacles = runs.iter().map(|run| {
         let worst = run.symptoms.first().filter(|_| run.last_step >= first);

@@ -34,6 +34,8 @@ pub(crate) struct Object {
 
 impl Object {
     pub const DELETION: &str = ".metadata.deletionTimestamp";
+    /// The finalizer of an object that waits for the deletion of its dependents.
+    pub const FOREGROUND: &str = "foregroundDeletion";
     /// Set if the condition that reports readiness is about an earlier generation.
     pub const OUTDATED_CONDITION: &str = ".status.~outdatedCondition";
     pub const TEMPLATE: &str = ".spec.template";
@@ -42,6 +44,10 @@ impl Object {
 
     pub fn is_terminating(&self) -> bool {
         self.fields.contains_key(Self::DELETION)
+    }
+
+    pub fn has_finalizer(&self, name: &str) -> bool {
+        self.text_at(".metadata.finalizers").split(", ").any(|finalizer| finalizer == name)
     }
 
     /// Returns the fields with which a user can configure it: all but its status and its finalizers.
@@ -79,8 +85,7 @@ impl Object {
 
     /// Returns whether replacing this version with `new` stops Pods. `None` stands for a deletion.
     pub fn stops_pods(&self, new: Option<&Object>) -> bool {
-        let orphans = |new: &Object| new.text_at(".metadata.finalizers").split(", ").any(|name| name == "orphan");
-        new.map_or(0, Object::desired_pods) < self.desired_pods() && !new.is_some_and(orphans)
+        new.map_or(0, Object::desired_pods) < self.desired_pods() && !new.is_some_and(|new| new.has_finalizer("orphan"))
     }
 
     /// Returns the name, with `*` for a suffix that the server has generated.
