@@ -116,7 +116,7 @@ def overrides(rng: random.Random, source: Json) -> dict[str, str]:
 def argo_kustomize(rng: random.Random) -> Json:
     def source() -> Json:
         switches = "forceCommonLabels forceCommonAnnotations commonAnnotationsEnvsubst labelWithoutSelector labelIncludeTemplates ignoreMissingComponents"
-        options = kustomize_options(rng, "argo") | {"images": lists(rng, ARGO_IMAGES)} | dict.fromkeys(switches.split(), [True])
+        options = kustomize_options(rng, "argo") | {"images": lists(rng, ARGO_IMAGES)} | {key: [True] for key in switches.split()}
         return {"kustomize": some(rng, options, 0.3)}
 
     return {"deployer": application(source()), "files": kustomization(rng, "a") | overrides(rng, source())}
