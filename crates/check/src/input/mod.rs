@@ -57,6 +57,8 @@ pub struct Manifest {
     pub(crate) is_of_release: bool,
     /// Whether it comes from the `crds` directory of a chart.
     pub(crate) is_chart_crd: bool,
+    /// Whether its source of Argo CD skips that directory.
+    pub(crate) is_skipped_crd: bool,
     /// Whether the next revision of its Helm release has no object of its name.
     pub(crate) ends_with_revision: bool,
     /// Whether the next upgrade or sync renders no object of its name, for any reason. It is set only for a review.
@@ -185,6 +187,7 @@ impl Manifest {
             list: None,
             is_of_release: false,
             is_chart_crd: false,
+            is_skipped_crd: false,
             ends_with_revision: false,
             is_transient: false,
             other_revision: None,

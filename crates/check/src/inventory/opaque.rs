@@ -28,6 +28,8 @@ pub(crate) enum Opaque {
     Documents,
     /// A `targetPath` and later values set one field, and the version of Flux decides which of them wins.
     Precedence,
+    /// The version of kustomize decides to which namespace the data of a chart goes.
+    Namespaces,
     /// The Application lacks a patch or a parameter of its ApplicationSet, which can select other objects or files.
     Template,
     /// The objects of an installation are known, but those of an upgrade are not.
@@ -70,6 +72,7 @@ impl Opaque {
             Opaque::Source | Opaque::Repository => "a source that could not be followed",
             Opaque::Generator => "a generator that cannot be evaluated offline",
             Opaque::Transformer => "a build whose patches and transformers are unknown",
+            Opaque::Namespaces => "a chart in helmCharts whose namespace differs before and since kustomize 5.8",
             Opaque::Template => "an Application whose template cannot be evaluated offline",
             Opaque::Field => "a deployer with a field whose effect is unknown",
             Opaque::Lookup => "a chart that reads the cluster with `lookup`",

@@ -125,7 +125,8 @@ impl Deployer {
 
     /// Returns whether it records one of its objects, so that it can prune it. Helm does not record the files in `crds`.
     pub fn tracks(&self, manifest: &Manifest) -> bool {
-        !manifest.is_untracked && (!manifest.is_chart_crd || self.tool != Tool::Helm && self.updates_chart_crds())
+        !manifest.is_untracked
+            && (!manifest.is_chart_crd || self.tool != Tool::Helm && self.updates_chart_crd(manifest))
     }
 
     /// Returns why a rollout deletes an object and creates it again, even if the update from `old` to `new` is valid or empty.

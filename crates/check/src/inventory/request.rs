@@ -2,7 +2,7 @@
 
 use super::{Deployer, Retained, Tool, has_argo_option, has_flux_option, may_have_flux_option};
 use crate::input::{Manifest, is_crd, is_namespaced, type_of};
-use crate::repository::fields::{is_true, list, text};
+use crate::repository::fields::text;
 use object::Value;
 
 /// The options with which Flux leaves an existing object as it is.
@@ -46,7 +46,7 @@ pub(crate) enum Update {
 impl Deployer {
     /// Returns the request that it sends for one of its objects.
     pub fn request(&self, manifest: &Manifest) -> Request {
-        if self.ignores(&manifest.value) || manifest.is_chart_crd && !self.updates_chart_crds() {
+        if self.ignores(&manifest.value) || manifest.is_chart_crd && !self.updates_chart_crd(manifest) {
             return Request { method: Method::Create, update: Update::Skip };
         }
         let request = self.request_for(&manifest.value);
@@ -149,12 +149,10 @@ impl Deployer {
         Request { method, update }
     }
 
-    /// Returns whether it treats the files in a chart's `crds` directory like other objects.
-    pub(super) fn updates_chart_crds(&self) -> bool {
-        let single = self.object.at(&["spec", "source"]);
-        let mut sources = list(&self.object, &["spec", "sources"]).iter().chain(single);
+    /// Returns whether it treats an object of a chart's `crds` directory like the others.
+    pub(super) fn updates_chart_crd(&self, manifest: &Manifest) -> bool {
         match self.tool {
-            Tool::Argo => !sources.any(|source| is_true(source, &["helm", "skipCrds"])),
+            Tool::Argo => !manifest.is_skipped_crd,
             Tool::Helm => text(&self.object, &["spec", "upgrade", "crds"]) == "CreateReplace",
             Tool::User | Tool::Flux | Tool::ArgoSet => true,
         }

@@ -52,7 +52,7 @@ impl Deployer {
                     text(&self.object, &["spec", action, "crds"]) == "Skip"
                         || self.is_set(&["spec", action, "skipCRDs"])
                 }
-                _ => !self.updates_chart_crds(),
+                _ => !self.updates_chart_crd(manifest),
             }
     }
 

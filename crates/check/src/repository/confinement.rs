@@ -51,6 +51,7 @@ pub(super) fn of_deployer(context: &Context<'_>, deployer: &Deployer, inputs: &[
         | Opaque::Defaults
         | Opaque::Documents
         | Opaque::Precedence
+        | Opaque::Namespaces
         | Opaque::Omission
         | Opaque::Repository
         | Opaque::Transformer

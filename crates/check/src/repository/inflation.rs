@@ -5,8 +5,9 @@ use super::helm::{self, Location, Owner, Release, RemoteChart, Values};
 use super::{Build, Context, paths, understood};
 use crate::field;
 use crate::finding::Severity;
-use crate::input::Manifest;
 use crate::input::place::Fragment;
+use crate::input::{Manifest, is_crd, type_of};
+use crate::review::loss::is_at_stake;
 use object::internal::version;
 use object::{Value, yaml};
 use std::path::PathBuf;
@@ -17,8 +18,8 @@ pub(super) struct Inflation {
     pub directory: PathBuf,
     /// The directory with its local charts.
     pub home: PathBuf,
-    /// The kustomization's namespace.
-    pub namespace: String,
+    /// The namespaces that the kustomization and those above it set, from the outermost one.
+    pub namespaces: Vec<String>,
     pub entry: Fragment,
 }
 
@@ -33,6 +34,16 @@ impl Inflation {
         notes.for_each(|finding| finding.severity = Severity::Warning);
         build.append(rendered);
         manifests
+    }
+
+    /// Returns whether the version of kustomize decides the namespace of an object that may hold data.
+    ///
+    /// Before 5.8, it moves each object of a chart to the outermost namespace. Since then, one without a namespace of its
+    /// own goes to the `default` of the deployer.
+    pub fn may_move(&self, object: &Value, default: &str) -> bool {
+        let own = Some(object.namespace()).filter(|own| !own.is_empty()).unwrap_or(default);
+        let has_no_namespace = is_crd(object) || matches!(type_of(object), ("", _, "Namespace" | "PersistentVolume"));
+        self.namespaces.first().is_some_and(|outermost| outermost != own) && is_at_stake(object) && !has_no_namespace
     }
 
     fn release(&self, context: &Context<'_>, build: &mut Build) -> Option<Release> {
@@ -51,13 +62,14 @@ impl Inflation {
             owner.fail(field, &format!("kustomize fails, because {field} {demand}"), build);
             return None;
         }
-        let local = [self.home.join(format!("{name}-{version}")).join(name), self.home.join(name)];
-        let is_present = |it: &&PathBuf| it.join("Chart.yaml").is_file() && !context.is_ignored(&paths::canonical(it));
-        let chart = match local.iter().find(is_present) {
-            Some(directory) => Location::Local(paths::canonical(directory)),
-            None => Location::Remote(RemoteChart::new(text(entry, &["repo"]), name, &version)),
+        let is_pinned = given(entry, &["repo"]).is_some() && !version.is_empty();
+        let home = if is_pinned { self.home.join(format!("{name}-{version}")) } else { self.home.clone() };
+        let local = paths::canonical(home.join(name));
+        let chart = match local.join("Chart.yaml").is_file() && !context.is_ignored(&local) {
+            true => Location::Local(local),
+            false => Location::Remote(RemoteChart::new(text(entry, &["repo"]), name, &version)),
         };
-        let namespace = given(entry, &["namespace"]).unwrap_or(&self.namespace);
+        let namespace = given(entry, &["namespace"]).or(self.namespaces.last().map(String::as_str)).unwrap_or_default();
         let mut release =
             Release::declared(&owner, chart, given(entry, &["releaseName"]).unwrap_or("release-name"), namespace);
         release.target_namespace.clear();

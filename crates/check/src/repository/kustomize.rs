@@ -23,6 +23,8 @@ use std::sync::Arc;
 const ORIGIN: &str = "config.kubernetes.io/origin";
 /// Numbers the objects of charts while kustomize transforms them.
 const INDEX: &str = "check.stanchion.dev/index";
+/// Keeps kustomize 5.8 and later from setting the namespace of an object.
+const OF_HELM: &str = "internal.config.kubernetes.io/helm-generated";
 const RENDERED: &str = "stanchion-rendered.yaml";
 
 /// Returns the user's kustomize, or else kubectl, which contains it.
@@ -31,7 +33,15 @@ pub(super) fn program() -> Option<PathBuf> {
 }
 
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
-pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
+/// The deployer gives `namespace` to the objects without one.
+pub(super) fn build(
+    context: &Context<'_>,
+    program: &Path,
+    directory: &Path,
+    plan: &Plan,
+    place: &Place,
+    namespace: &str,
+) -> Build {
     let mut build = Build { covered: plan.inputs.clone(), secrets: plan.copied_secrets(), ..Build::default() };
     if !plan.errors.is_empty() {
         return Build { findings: plan.errors.clone(), ..build };
@@ -45,10 +55,18 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
     }
     let (mut is_partial, mut rendered) = (!plan.omissions.is_empty(), Rendered::default());
     for chart in &plan.charts {
-        match chart.render(context, &mut build) {
-            Some(manifests) => rendered.add(&chart.directory, manifests),
-            None => is_partial = true,
+        let Some(mut manifests) = chart.render(context, &mut build) else {
+            is_partial = true;
+            continue;
+        };
+        if context.sources.reviews && manifests.iter().any(|it| chart.may_move(&it.value, namespace)) {
+            build.opaque(Opaque::Namespaces, Vec::new());
         }
+        // The copies of a shared chart get their namespaces from kustomize, because Helm has had only one of them.
+        for manifest in manifests.iter_mut().filter(|_| !plan.has_shared_base) {
+            manifest.value.set_at(&["metadata", "annotations", OF_HELM], "true".into());
+        }
+        rendered.add(&chart.directory, manifests);
     }
     let mut output = run(context, program, directory, plan, &plan.kustomizations, &rendered);
     if matches!(output, Err(RunError::Failed(_)))
@@ -179,6 +197,7 @@ impl Rendered {
 
     /// Gives an object of the output the origin that it had before the build, if it is from a chart.
     fn restore(&self, mut built: Manifest) -> Manifest {
+        take_annotation(&mut built.value, OF_HELM);
         let index = take_annotation(&mut built.value, INDEX).and_then(|index| index.as_str()?.parse::<usize>().ok());
         match index.and_then(|index| self.manifests.get(index)) {
             Some(original) => Manifest { value: built.value, ..original.clone() },

@@ -48,6 +48,8 @@ pub(super) struct Plan {
     pub lacks_transformer: bool,
     /// The charts to render first.
     pub charts: Vec<Inflation>,
+    /// Whether several kustomizations include one directory, whose charts are rendered only once.
+    pub has_shared_base: bool,
     /// The entries for files outside their kustomization's directory.
     pub unrestricted: Vec<Place>,
     /// The reasons why the build would fail.
@@ -171,12 +173,14 @@ pub(super) struct Planner<'a> {
     /// The tool that runs the build.
     tool: Tool,
     depth: usize,
+    /// The namespaces of the kustomizations that lead to the current one.
+    namespaces: Vec<String>,
     plan: Plan,
 }
 
 impl<'a> Planner<'a> {
     pub fn new(names: &'a Names, allows_remote: bool) -> Self {
-        Planner { names, allows_remote, tool: Tool::User, depth: 0, plan: Plan::default() }
+        Planner { names, allows_remote, tool: Tool::User, depth: 0, namespaces: Vec::new(), plan: Plan::default() }
     }
 
     /// Makes it read the kustomizations as a deployer does.
@@ -187,6 +191,9 @@ impl<'a> Planner<'a> {
     /// Plans the build of a directory. `additions` are kustomizations whose fields are added to the directory's own,
     /// which is then optional.
     pub fn plan(mut self, directory: &Path, additions: Vec<Fragment>) -> Plan {
+        let written = kustomization_file(directory).map(|file| documents(&file)).unwrap_or_default();
+        let mut roots = additions.iter().map(|fragment| &fragment.value).chain(&written);
+        self.namespaces.extend(roots.find_map(|root| given(root, &["namespace"])).map(str::to_owned));
         let additions: Vec<Map> = additions.into_iter().map(|fragment| self.edit(directory, fragment)).collect();
         self.visit(directory);
         let root = self.plan.kustomizations.entry(directory.to_owned()).or_default();
@@ -201,6 +208,7 @@ impl<'a> Planner<'a> {
         let Some(path) = kustomization_file(directory) else { return };
         // kustomize reports a cycle.
         if self.plan.kustomizations.contains_key(directory) {
+            self.plan.has_shared_base = true;
             return;
         }
         self.plan.kustomizations.insert(directory.to_owned(), Value::Null);
@@ -232,11 +240,13 @@ impl<'a> Planner<'a> {
         self.plan.layers.patches.extend(patches.into_iter().rev());
         self.plan.layers.settings.push(kustomization.clone());
         let home = directory.join(given(&kustomization.value, &["helmGlobals", "chartHome"]).unwrap_or("charts"));
-        let namespace = text(&kustomization.value, &["namespace"]).to_owned();
+        let own = given(&kustomization.value, &["namespace"]).filter(|_| self.depth > 0).map(str::to_owned);
         let Fragment { value: Value::Object(mut fields), place } = kustomization else {
             self.fail(&kustomization.place, "a kustomization must be a mapping".to_owned());
             return Map::new();
         };
+        let inherited = self.namespaces.len();
+        self.namespaces.extend(own);
         fields.retain(|key, value| {
             let (place, omitted) = (place.child(key), self.plan.omissions.len());
             let is_kept = match fold(key).as_str() {
@@ -254,8 +264,8 @@ impl<'a> Planner<'a> {
                     let is_outside = local.any(|name| !paths::clean(&directory.join(name)).starts_with(directory));
                     self.plan.unrestricted.extend(is_outside.then(|| at.clone()));
                     let entry = Fragment { value: chart.clone(), place: at.clone() };
-                    let (directory, home, namespace) = (directory.to_owned(), home.clone(), namespace.clone());
-                    self.plan.charts.push(Inflation { directory, home, namespace, entry });
+                    let (directory, home, namespaces) = (directory.to_owned(), home.clone(), self.namespaces.clone());
+                    self.plan.charts.push(Inflation { directory, home, namespaces, entry });
                     false
                 }),
                 "helmchartinflationgenerator" => retain(value, &place, |chart, at| {
@@ -268,6 +278,7 @@ impl<'a> Planner<'a> {
             self.plan.lacks_transformer |= transforms && self.plan.omissions.len() > omitted;
             is_kept
         });
+        self.namespaces.truncate(inherited);
         fields
     }
 

@@ -187,7 +187,9 @@ impl Overlay {
 
     fn build(&self, context: &Context<'_>) -> Build {
         match &context.kustomize {
-            Some(program) => kustomize::build(context, program, &self.directory, &self.plan, &self.place),
+            Some(program) => {
+                kustomize::build(context, program, &self.directory, &self.plan, &self.place, &self.namespace)
+            }
             None => {
                 let mut build = context.lacks_kustomize();
                 build.opaque(Opaque::Build, self.plan.inputs.iter().cloned().collect());

@@ -77,6 +77,7 @@ impl Source<'_> {
         release.flags.push("--skip-tests".to_owned());
         release.flags.extend(given(options, &["kubeVersion"]).map(|version| format!("--kube-version={version}")));
         release.add_flag_if(is_true(options, &["skipSchemaValidation"]), "--skip-schema-validation");
+        release.skips_crds = is_true(options, &["skipCrds"]);
         release.add_api_versions(options);
         Some(Target::Release(Box::new(release)))
     }

@@ -34,6 +34,7 @@ pub(super) fn add(
         // Release 0.4.0 documents that a duplicate key or object is a warning.
         let refusal = kustomize.refusal(release, manifest).filter(|_| context.follows_all());
         manifest.is_chart_crd = is_chart_crd(manifest);
+        manifest.is_skipped_crd = manifest.is_chart_crd && release.skips_crds;
         // A packed chart has no file to point to.
         let name = path_in_chart(manifest);
         let template = release.directory().map(|root| root.join(name)).filter(|path| path.is_file());
@@ -73,7 +74,11 @@ pub(super) fn add(
 
 /// Returns the file that Helm names for an object, without the first step, which is the chart's name.
 fn path_in_chart(manifest: &Manifest) -> &str {
-    source_comment(manifest).and_then(|source| Some(source.split_once('/')?.1)).unwrap_or_default()
+    without_chart_name(source_comment(manifest).unwrap_or_default())
+}
+
+pub(super) fn without_chart_name(source: &str) -> &str {
+    source.split_once('/').map_or("", |(_, path)| path)
 }
 
 /// Returns whether an object of Helm's output comes from `crds`. Helm names such a file only before its first document.
@@ -84,7 +89,9 @@ pub(super) fn is_chart_crd(manifest: &Manifest) -> bool {
 
 /// Returns whether a path in a chart is in its `crds` directory, or in that of a dependency.
 pub(super) fn is_in_crds(path: &str) -> bool {
-    path.split('/').find(|step| ["crds", "templates"].contains(step)) == Some("crds")
+    let steps = Vec::from_iter(path.split('/'));
+    // A dependency can itself be named `crds`.
+    steps.chunks(2).find(|pair| pair[0] != "charts").is_some_and(|pair| pair[0] == "crds")
 }
 
 fn layers(context: &Context<'_>, release: &Release) -> Layers {
@@ -121,7 +128,7 @@ fn layers(context: &Context<'_>, release: &Release) -> Layers {
     Layers { label: release.label(), patches: Vec::new(), settings, known }
 }
 
-/// Returns the template that Helm names in the closest comment before an object.
+/// Returns the template that Helm names before an object. A later comment is part of the template.
 fn source_comment(manifest: &Manifest) -> Option<&str> {
     let before = manifest.place.source().lines(1..manifest.place.start());
     // Helm repeats the comment for each document of a template.
@@ -129,7 +136,8 @@ fn source_comment(manifest: &Manifest) -> Option<&str> {
         .lines()
         .rev()
         .take_while(|line| !line.starts_with("---"))
-        .find_map(|line| line.strip_prefix(SOURCE_COMMENT))
+        .filter_map(|line| line.strip_prefix(SOURCE_COMMENT))
+        .last()
         .map(str::trim)
 }
 
@@ -173,7 +181,7 @@ pub(in crate::repository) fn locate_piped(manifests: &mut [Manifest]) {
     let is_rendered = manifests.first().is_some_and(|first| first.place.source().text.contains(SOURCE_COMMENT));
     for manifest in manifests.iter_mut().filter(|_| is_rendered) {
         let Some(source) = source_comment(manifest).map(str::to_owned) else { continue };
-        let inner = source.split_once('/').map_or("", |(_, inner)| inner);
+        let inner = without_chart_name(&source);
         let usual = [source.clone(), format!("charts/{source}"), format!("chart/{inner}"), inner.to_owned()];
         let place = match usual.into_iter().find(|path| Path::new(path).is_file()) {
             Some(path) => template_place(Path::new(&path), path.clone()),

@@ -96,6 +96,8 @@ pub(super) struct Release {
     pub secret_values: Vec<Value>,
     /// Whether the layers replace the chart's `values.yaml`.
     pub replaces_defaults: bool,
+    /// Whether Argo CD leaves out the `crds` directories.
+    pub skips_crds: bool,
     /// Whether a string with values has several YAML documents.
     pub has_split_text: bool,
     /// Further flags of `helm template`.
@@ -190,6 +192,7 @@ impl Release {
             values: Vec::new(),
             secret_values: Vec::new(),
             replaces_defaults: false,
+            skips_crds: false,
             flags: Vec::new(),
             has_split_text: false,
             upgrade_flags: None,

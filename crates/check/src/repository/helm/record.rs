@@ -33,7 +33,8 @@ pub(super) fn excess(
 ) -> Result<Option<(Severity, String)>, RunError> {
     let output = String::from_utf8_lossy(output);
     let sources = output.split(locate::SOURCE_COMMENT);
-    let manifest: String = sources.filter(|it| !locate::is_in_crds(it.lines().next().unwrap_or_default())).collect();
+    let is_crd = |part: &&str| locate::is_in_crds(locate::without_chart_name(part.lines().next().unwrap_or_default()));
+    let manifest: String = sources.filter(|part| !is_crd(part)).collect();
     let mut parts = vec![Value::from(manifest)];
     parts.extend(release.values.iter().filter_map(Values::content));
     if chart.is_file() {

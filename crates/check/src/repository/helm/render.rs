@@ -415,8 +415,10 @@ impl<'a> Rendering<'a> {
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
         let mut staged = self.stage(chart, root)?;
-        if self.revision.is_some() || self.installed.is_some() || self.clock.is_some() || release.has_digest {
+        let edits_archive = release.has_digest || release.replaces_defaults && chart.is_file();
+        if self.revision.is_some() || self.installed.is_some() || self.clock.is_some() || edits_archive {
             staged = contents::copy(&staged, |files| {
+                files.retain(|(name, _)| name != "values.yaml" || !release.replaces_defaults);
                 if release.has_digest {
                     remote::add_digest(files);
                 }

@@ -265,7 +265,11 @@ const HTTP_CHART: &str = "https://charts.example\nshop\n1.0.0";
 
 /// Returns a cache with the chart `shop`. `address` has its URL, its name and its version.
 fn cache_with(address: &str, template: &str) -> TempDir {
-    let cache = repository(&[CHART, (TEMPLATE, template)]);
+    cache_with_files(address, &[(TEMPLATE, template)])
+}
+
+fn cache_with_files(address: &str, files: &Files) -> TempDir {
+    let cache = repository(&[&[CHART], files].concat());
     let mut package = Command::new("helm");
     assert!(package.args(["package", "chart", "-d", "charts"]).current_dir(&cache).output().unwrap().status.success());
     let digest = ring::digest::digest(&ring::digest::SHA256, address.as_bytes());

@@ -178,3 +178,96 @@ fn server_side_apply_keeps_a_null() {
         assert_eq!(severities(&report, "null").contains(&"error".to_owned()), is_rejected, "{object}: {report}");
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn only_the_directory_crds_keeps_its_objects() {
+    let commented = format!("# Source: other/crds/a.yaml\n{CLAIM}");
+    for (file, text, is_lost) in [
+        ("chart/charts/crds/templates/a.yaml", WIDGETS, true),
+        ("chart/charts/crds/crds/a.yaml", WIDGETS, false),
+        ("chart/templates/a.yaml", &commented, true),
+    ] {
+        let dependency = ("chart/charts/crds/Chart.yaml", "{apiVersion: v2, name: crds, version: 1.0.0}");
+        let files =
+            [("release.yaml", RELEASE), CHART, dependency, ("chart/templates/b.yaml", CONFIG_MAP), (file, text)];
+        assert_eq!(outcome(&files, &[(file, "")]).0, is_lost, "{file}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_source_skips_only_its_own_crds() {
+    let sources = "sources: [{repoURL: git, path: chart}, {repoURL: git, path: other, helm: {skipCrds: true}}]";
+    let application = APPLICATION.replace("source: {repoURL: git, path: apps}", sources);
+    let gadgets = WIDGETS.replace("idget", "adget");
+    let files = [
+        ("app.yaml", &*application),
+        CHART,
+        ("other/Chart.yaml", CHART.1),
+        ("chart/crds/a.yaml", WIDGETS),
+        ("other/crds/a.yaml", &gadgets),
+    ];
+    assert!(outcome(&files, &[("chart/crds/a.yaml", "")]).0);
+    assert!(!outcome(&files, &[("other/crds/a.yaml", "")]).0);
+}
+
+#[test]
+#[ignore = "needs kubectl and helm"]
+fn data_whose_namespace_depends_on_the_version_of_kustomize_cannot_be_compared() {
+    let in_release = CLAIM.replace("name: data", "name: data, namespace: '{{ .Release.Namespace }}'");
+    let entry = |fields: &str| format!("helmCharts: [{{name: shop, {fields}}}]");
+    let (old, new) = (entry("releaseName: a"), entry("releaseName: b"));
+    for (template, outer, base, is_unknown) in [
+        (&*in_release, "namespace: shop", "", false),
+        (&in_release, "namespace: shop", "namespace: db", true),
+        (&in_release, "", "namespace: db", false),
+        (CLAIM, "namespace: shop", "", true),
+        (CLAIM, "namespace: default", "", false),
+        (DEPLOYMENT, "namespace: shop", "", false),
+    ] {
+        let files = [
+            ("app.yaml", APPLICATION),
+            ("apps/kustomization.yaml", &format!("resources: [../base]\n{outer}")),
+            ("base/kustomization.yaml", &format!("{old}\n{base}")),
+            ("base/charts/shop/Chart.yaml", CHART.1),
+            ("base/charts/shop/templates/a.yaml", template),
+        ];
+        let edits = [("base/kustomization.yaml", &*format!("{new}\n{base}"))];
+        assert_eq!(outcome(&files, &edits), (false, is_unknown), "{outer}, {base}: {template}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl and helm"]
+fn a_copy_of_a_chart_does_not_stand_for_a_pinned_version() {
+    let entry = |version| format!("helmCharts: [{{name: shop, repo: 'https://charts.example', version: {version}}}]");
+    let files = [
+        ("app.yaml", APPLICATION),
+        ("apps/kustomization.yaml", &entry("1.0.0")),
+        ("apps/charts/shop/Chart.yaml", CHART.1),
+        ("apps/charts/shop/templates/a.yaml", CLAIM),
+    ];
+    assert_eq!(outcome(&files, &[("apps/kustomization.yaml", &entry("2.0.0"))]), (false, true));
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn values_files_replace_the_defaults_of_a_remote_chart() {
+    let template = format!("{{{{ if .Values.keep }}}}\n{CLAIM}{{{{ end }}}}");
+    let chart = [(TEMPLATE, &*template), ("chart/values.yaml", "keep: true"), ("chart/large.yaml", "size: 2")];
+    let cache = cache_with_files(HTTP_CHART, &chart);
+    let release = |files: &str| {
+        format!(
+            "{{apiVersion: source.toolkit.fluxcd.io/v1, kind: HelmRepository, metadata: {{name: a}}, spec: {{url: 'https://charts.example'}}}}
+---
+{{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {{name: shop}}, spec: {{interval: 1h,
+ chart: {{spec: {{chart: shop, version: 1.0.0, sourceRef: {{kind: HelmRepository, name: a}}, valuesFiles: [{files}]}}}}}}}}"
+        )
+    };
+    for (files, is_lost) in [("large.yaml", true), ("values.yaml, large.yaml", false)] {
+        let roots = ["", files].map(|files| repository(&[("a.yaml", &release(files))]));
+        let cached = |root: &TempDir| Sources { cache: Some(cache.path().into()), ..sources(root.path()) };
+        expect(&compare_sources(roots.each_ref().map(cached)), "data loss", is_lost);
+    }
+}
