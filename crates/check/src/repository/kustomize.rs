@@ -21,8 +21,8 @@ use std::process::Command;
 use std::sync::Arc;
 
 const ORIGIN: &str = "config.kubernetes.io/origin";
-/// Numbers the objects of charts while kustomize transforms them.
-const INDEX: &str = "check.stanchion.dev/index";
+/// Numbers the objects of charts while kustomize transforms them. With this prefix, it outlasts a JSON patch of all annotations.
+const INDEX: &str = "internal.config.kubernetes.io/stanchion-index";
 /// Keeps kustomize 5.8 and later from setting the namespace of an object.
 const OF_HELM: &str = "internal.config.kubernetes.io/helm-generated";
 const RENDERED: &str = "stanchion-rendered.yaml";
@@ -87,10 +87,12 @@ pub(super) fn build(
             let mut bases = Bases { context, directory, files: HashMap::new() };
             let layers = Arc::new(plan.layers.clone());
             for mut manifest in manifests {
+                let base = bases.take(&mut manifest);
+                let has_origin = base.is_some();
                 let Fragment { value: base, place } =
-                    bases.take(&mut manifest).unwrap_or_else(|| Fragment { value: Value::Null, place: place.clone() });
+                    base.unwrap_or_else(|| Fragment { value: Value::Null, place: place.clone() });
                 manifest.relocate(place, Origin::Kustomize { base, layers: layers.clone() });
-                build.manifests.push(Manifest { versions: Vec::new(), ..rendered.restore(manifest) });
+                build.manifests.push(Manifest { versions: Vec::new(), ..rendered.restore(manifest, has_origin) });
             }
             if context.sources.reviews {
                 build.copied_files = plan.copied_files(&build.manifests);
@@ -171,7 +173,7 @@ pub(super) fn transform(
     rendered.add(directory, unique);
     let output = run(context, program, directory, &plan, &plan.kustomizations, &rendered)?;
     let output = file::output("the output", &output).map_err(|finding| RunError::Failed(finding.message))?;
-    Ok(output.into_iter().map(|manifest| rendered.restore(manifest)).chain(others).collect())
+    Ok(output.into_iter().map(|manifest| rendered.restore(manifest, false)).chain(others).collect())
 }
 
 /// The objects of charts that are resources of a build.
@@ -195,11 +197,15 @@ impl Rendered {
         }
     }
 
-    /// Gives an object of the output the origin that it had before the build, if it is from a chart.
-    fn restore(&self, mut built: Manifest) -> Manifest {
+    /// Gives an object of the output the origin that it had before the build, if it is from a chart. `has_origin` is
+    /// whether kustomize has named its file.
+    fn restore(&self, mut built: Manifest, has_origin: bool) -> Manifest {
         take_annotation(&mut built.value, OF_HELM);
         let index = take_annotation(&mut built.value, INDEX).and_then(|index| index.as_str()?.parse::<usize>().ok());
-        match index.and_then(|index| self.manifests.get(index)) {
+        // A merge patch can still remove the number, and the file with it.
+        let namesake =
+            || self.names.iter().position(|name| *name == absent::name_of(&built.value)).filter(|_| !has_origin);
+        match index.or_else(namesake).and_then(|index| self.manifests.get(index)) {
             Some(original) => Manifest { value: built.value, ..original.clone() },
             None => built,
         }

@@ -221,7 +221,11 @@ impl<'a> Comparison<'a, '_> {
             let site = review.pairing.site(deployer);
             // A plain file with other content is an alternative, which is probably meant for another cluster.
             let is_copy = |other: &&Entry| {
+                // Helm deletes what leaves its manifest, although a hook or a file in `crds` has the same name.
+                let is_overlooked =
+                    key(other.deployer) == key(deployer) && entry.is_in_manifest() && !other.is_in_manifest();
                 other.deployer.stands_in_for(deployer)
+                    && !is_overlooked
                     && (!entry.is_applied_by_hand() || other.manifest.value == manifest.value)
             };
             let survivors =

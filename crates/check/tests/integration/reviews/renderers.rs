@@ -271,3 +271,33 @@ fn values_files_replace_the_defaults_of_a_remote_chart() {
         expect(&compare_sources(roots.each_ref().map(cached)), "data loss", is_lost);
     }
 }
+
+#[test]
+#[ignore = "needs helm"]
+fn a_copy_outside_the_manifest_does_not_keep_an_object() {
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: other}}";
+    let hook = annotated(namespace, "helm.sh/hook: pre-install");
+    for (object, copy, is_lost) in [
+        (WIDGETS, ("chart/crds/a.yaml", WIDGETS), true),
+        (namespace, ("chart/templates/0.yaml", &hook), true),
+        (WIDGETS, ("chart/templates/0.yaml", WIDGETS), false),
+    ] {
+        let files =
+            [("release.yaml", RELEASE), CHART, ("chart/templates/b.yaml", CONFIG_MAP), (TEMPLATE, object), copy];
+        assert_eq!(outcome(&files, &[(TEMPLATE, "")]).0, is_lost, "{copy:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl and helm"]
+fn an_object_keeps_its_template_after_a_patch_of_all_annotations() {
+    for patch in [
+        r#"[{"op": "add", "path": "/metadata/annotations", "value": {"a": "b"}}]"#,
+        r#"{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "a", "annotations": null}}"#,
+    ] {
+        let patches = format!("[{{target: {{kind: CustomResourceDefinition}}, patch: '{patch}'}}]");
+        let release = format!("{RELEASE}  postRenderers: [{{kustomize: {{patches: {patches}}}}}]\n");
+        let files = [("release.yaml", &*release), CHART, ("chart/templates/b.yaml", CONFIG_MAP), (TEMPLATE, WIDGETS)];
+        assert_eq!(outcome(&files, &[(TEMPLATE, "")]), (true, false), "{patch}");
+    }
+}
