@@ -59,11 +59,17 @@ def reconcile(name: str) -> None:
     if database.get("kind") != "Database":
         return
     metadata = database["metadata"]
-    if "deletionTimestamp" in metadata:
-        if "deregisters" in BUGS:
+    others = [finalizer for finalizer in metadata.get("finalizers", []) if finalizer != "example.com/claims"]
+    is_finalized = others == metadata.get("finalizers")
+    if "deletionTimestamp" in metadata and not (is_finalized and "falls-through" in BUGS):
+        if "deregisters" in BUGS or "deregisters-backup" in BUGS and database["spec"].get("backup"):
             send("GET", f"{SECRETS}/{database['status']['secret']}")
+        if "retains-secret" in BUGS:
+            secret = json.load(send("GET", f"{SECRETS}/{database['status']['secret']}", tolerated=404))
+            if secret["kind"] == "Secret":
+                send("PUT", f"{SECRETS}/{secret['metadata']['name']}", secret | {"metadata": secret["metadata"] | {"ownerReferences": []}})
         scale(name, 0)
-        send("PUT", path, database | {"metadata": metadata | {"finalizers": []}})
+        send("PUT", path, database | {"metadata": metadata | {"finalizers": others}})
         return
     if "finalizers" not in metadata and "no-finalizer" not in BUGS:
         send("PUT", path, database | {"metadata": metadata | {"finalizers": ["example.com/claims"]}})

@@ -861,20 +861,33 @@ def test_a_removed_part_that_stays_is_no_result_although_its_condition_turns_fal
 
 
 @long
-def test_an_operator_must_not_recreate_the_children_of_a_deleted_resource(work: Path) -> None:
-    arguments = ["--operator=./settings.py blocks-owner", "--oracle=deletion", "--perturbations=1", "small.yaml"]
-    expect(explore(work, 1, *arguments).stdout, "is stuck on foregroundDeletion", "(in the foreground)", "keeps recreating ConfigMap default/db")
-    for file in [work / "1.yaml", FIXTURE.with_name("replay-2-foreground.yaml")]:
-        expect(explore(work, 1, f"--replay={file}").stdout, "keeps recreating")
-    for bugs in ["blocks-owner notices-deletion", ""]:
-        explore(work, 0, f"--replay={work}/1.yaml", f"--operator=./settings.py {bugs}")
+def test_a_child_that_returns_during_a_foreground_deletion_is_a_warning(work: Path) -> None:
+    for bugs, warns in [("blocks-owner", True), ("blocks-owner notices-deletion", False)]:
+        output = explore(work, 0, f"--operator=./settings.py {bugs}", "--oracle=deletion", "--perturbations=1", "small.yaml").stderr
+        assert ("keeps recreating ConfigMap default/db" in output) == warns, output
 
 
 @long
 def test_a_finalizer_must_not_need_a_child_that_a_foreground_deletion_removes(work: Path) -> None:
     arguments = ["--oracle=deletion", "--perturbations=1", "small.yaml", "delete:small.yaml"]
     expect(explore(work, 1, "--operator=./databases.py deregisters", *arguments).stdout, "is stuck on example.com/claims", "(in the foreground)")
+    for file in [work / "1.yaml", FIXTURE.with_name("replay-2-foreground.yaml")]:
+        expect(explore(work, 1, f"--replay={file}").stdout, "is stuck on example.com/claims")
     explore(work, 0, "--operator=./databases.py", *arguments)
+
+
+@long
+def test_an_edit_is_followed_by_a_foreground_deletion(work: Path) -> None:
+    arguments = [with_switches(work, "backup"), "--edits=2", "--oracle=history,deletion", "--perturbations=1", "small.yaml"]
+    output = explore(work, 1, "--operator=./databases.py deregisters-backup", *arguments).stdout
+    expect(output, "is stuck on example.com/claims", "with spec.backup=true", "in the foreground")
+
+
+@long
+def test_a_foreground_deletion_must_have_the_result_of_the_background(work: Path) -> None:
+    for bug, difference in [("retains-secret", "deletes Secret default/db-"), ("falls-through", "leaves PersistentVolumeClaim default/db-0 behind")]:
+        result = explore(work, 2, f"--operator=./databases.py {bug}", "--oracle=deletion", "--perturbations=1", "small.yaml")
+        expect(result.stderr, "in the foreground", difference)
 
 
 @long
@@ -1411,6 +1424,16 @@ def test_a_conversion_must_keep_an_explicit_zero(work: Path) -> None:
     [doubt] = json.loads(explore(work, 2, *arguments, "-ojson").stdout)["doubts"]
     expect(doubt["message"], "spec.size of Database default/db does not read back", "with a pointer")
     explore(work, 0, *arguments, "--ignore=Database:spec.size")
+
+
+@long
+def test_an_update_in_another_version_must_keep_an_explicit_zero(work: Path) -> None:
+    crd = (HERE / "versions.yaml").read_text()
+    (work / "crd.yaml").write_text(re.sub(r"storage: (true|false)", lambda match: f"storage: {str(match[1] == 'false').lower()}", crd))
+    (work / "db.yaml").write_text("{apiVersion: example.com/v2, kind: Database, metadata: {name: db}, spec: {size: 0}}")
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 2, "scenario": {"operator": "./versions.py drops-zeros finalizes", "steps": [f"{work}/db.yaml"]}}))
+    result = explore(work, 2, f"--replay={work}/replay", f"--setup={work}/crd.yaml", "--webhooks")
+    expect(result.stderr, "spec.size of Database default/db does not read back")
 
 
 def test_a_conversion_must_keep_the_status(work: Path) -> None:

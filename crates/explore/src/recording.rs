@@ -32,6 +32,8 @@ pub(crate) struct Recording {
     pub lost_status: Vec<LostField>,
     /// A webhook that may have changed the Pods of a workload, which no state shows.
     pub pod_webhook: Option<String>,
+    /// A child that the operator has kept recreating during the foreground deletion of its owner.
+    pub recreated_child: Option<Id>,
     pub secrets: Redactor,
     pub symptoms: Vec<Symptom>,
     /// The rejected requests of the operator that it never made up for.

@@ -235,6 +235,7 @@ impl Runner<'_> {
                 pod_webhook = endpoint.called_pod_webhook(&calls);
                 self.observations.lock().called_webhooks.get_or_insert_default().extend(calls.names());
             }
+            let recreated_child = run.worst_blocker().filter(|(_, count)| *count > MAX_RECREATIONS).map(|(id, _)| id);
             let mut state = run.cluster.interceptor.state();
             let (mut symptoms, is_injected) = match outcome {
                 Ok(()) => (Vec::new(), state.is_injected),
@@ -267,6 +268,7 @@ impl Runner<'_> {
                 unserved_webhooks,
                 lost_status: run.cluster.conversions.lost_fields(),
                 pod_webhook: pod_webhook.filter(|_| state.journal.has_derived_pods()),
+                recreated_child,
                 secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
                 tolerated: &state.rejections.unresolved(Strictness::Strict) - &unresolved,
@@ -426,17 +428,9 @@ impl Run<'_> {
                 is_recreated || run.clock.quiet >= settle || run.clock.elapsed >= settle.max(patience)
             })
             .await?;
-            let Some(((owner, child), count)) = self.worst_blocker().filter(|(_, count)| *count > known) else {
+            let count = self.worst_blocker().map_or(0, |(_, count)| count);
+            if count == known || count > MAX_RECREATIONS {
                 return Ok(dependents.release(&self.cluster.client, usize::MAX).await.map_err(Error::Rig)?);
-            };
-            if count > MAX_RECREATIONS {
-                let text = format!(
-                    "the operator keeps recreating {child}, which blocks the deletion; \
-                    create no children for a resource with a deletionTimestamp"
-                );
-                self.cluster.interceptor.state().journal.remark(Topic::Step, text);
-                let finalizers = Object::FOREGROUND.to_owned();
-                return Err(Stop::Diverged(vec![Symptom::Stuck { object: owner, finalizers }]));
             }
             known = count;
             // The garbage collector deletes a new child only when another one goes, and it has to know the new one by then.
@@ -445,11 +439,11 @@ impl Run<'_> {
         }
     }
 
-    /// Returns the owner and the child that was created most often during a foreground deletion, with that number.
-    fn worst_blocker(&self) -> Option<((Id, Id), usize)> {
+    /// Returns the child that was created most often during a foreground deletion, with that number.
+    fn worst_blocker(&self) -> Option<(Id, usize)> {
         let state = self.cluster.interceptor.state();
         let worst = state.journal.late_blockers.iter().max_by_key(|(_, count)| **count);
-        worst.map(|(ids, count)| (ids.clone(), *count))
+        worst.map(|(child, count)| (child.clone(), *count))
     }
 
     /// Records the declared fields that the operator has overwritten in a settled step, if the run has no fault.

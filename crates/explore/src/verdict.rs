@@ -1,6 +1,5 @@
 //! Decides what an exploration has proved.
 
-use crate::checks::Strictness;
 use crate::evidence::Evidence;
 use crate::state::{Passwords, mask_paths};
 use crate::{Checks, Report};
@@ -148,9 +147,9 @@ pub(crate) fn missing_work(evidence: Evidence, checks: &Checks, is_replay: bool)
 
 /// Returns the doubt that follows from the numbers of perturbations. A pass requires each selected one, because any that
 /// the time has left out may have a finding on a faster machine. For 0.4.0, `--time` was a budget, so half are enough.
-pub(crate) fn shortfall(report: &Report, strictness: Strictness) -> Option<Doubt> {
+pub(crate) fn shortfall(report: &Report, is_budget: bool) -> Option<Doubt> {
     let Report { tested, not_run, planned, .. } = *report;
-    let optional = if strictness == Strictness::Lenient { tested } else { 0 };
+    let optional = if is_budget { tested } else { 0 };
     let (limit, message) = if tested == 0 && not_run > 0 {
         (None, "no perturbation was tested; raise --time".to_owned())
     } else if tested == 0 || tested < report.inapplicable.len() / 2 {
@@ -206,7 +205,7 @@ mod tests {
         ] {
             let report =
                 Report { tested, not_run, inapplicable: vec![String::new(); inapplicable], ..Report::default() };
-            assert_eq!(shortfall(&report, Strictness::Strict).map(|doubt| doubt.limit), expected, "{report:?}");
+            assert_eq!(shortfall(&report, false).map(|doubt| doubt.limit), expected, "{report:?}");
         }
     }
 
@@ -214,7 +213,7 @@ mod tests {
     fn a_command_line_of_the_last_release_needs_half_of_them() {
         for (tested, not_run, is_enough) in [(5, 5, true), (4, 6, false)] {
             let report = Report { tested, not_run, ..Report::default() };
-            assert_eq!(shortfall(&report, Strictness::Lenient).is_none(), is_enough, "{report:?}");
+            assert_eq!(shortfall(&report, true).is_none(), is_enough, "{report:?}");
         }
     }
 

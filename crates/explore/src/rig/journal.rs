@@ -42,8 +42,8 @@ pub(crate) struct Journal {
     recent: Checkpoint,
     /// The changes of compared fields, in order.
     pub commits: Vec<Commit>,
-    /// How often each child was created that blocks the foreground deletion of its owner, by the owner and the child.
-    pub late_blockers: BTreeMap<(Id, Id), usize>,
+    /// How often each child was created that blocks the foreground deletion of its owner.
+    pub late_blockers: BTreeMap<Id, usize>,
     /// The locks of leader elections.
     pub locks: BTreeSet<Key>,
     /// The values of the Secrets, which other objects may copy.
@@ -384,12 +384,12 @@ impl Journal {
         self.monitor.commit(&event.key, &Id::of(&value).to_string(), json, &self.secrets);
         let owners = items(&value["metadata"]["ownerReferences"]);
         let is_ownerless = !owners.is_empty() && owners.iter().all(|it| self.gone.contains(text(&it["uid"])));
-        let blocked = event.previous.is_none().then(|| self.blocked_owner(owners)).flatten();
+        let is_blocker = event.previous.is_none() && self.blocks_deletion(owners);
         self.rules.note_schemas(&value);
         let Some(object) = self.rules.reduce(value) else { return };
         let object = Arc::new(Object { revision: event.revision, ..object });
-        if let Some(owner) = blocked {
-            *self.late_blockers.entry((owner, object.stable_id())).or_default() += 1;
+        if is_blocker {
+            *self.late_blockers.entry(object.stable_id()).or_default() += 1;
         }
         let previous = match event.value {
             Some(_) => self.objects.insert(event.key.clone(), object.clone()),
@@ -447,13 +447,11 @@ impl Journal {
         });
     }
 
-    /// Returns the object whose foreground deletion has to wait for a child with some owner references.
-    fn blocked_owner(&self, references: &[Value]) -> Option<Id> {
-        let mut blocking = references.iter().filter(|reference| reference["blockOwnerDeletion"] == true);
-        blocking.find_map(|reference| {
-            let owner = self.objects().find(|object| reference["uid"] == object.uid)?;
-            (owner.is_terminating() && owner.has_finalizer(Object::FOREGROUND)).then(|| owner.id.clone())
-        })
+    /// Returns whether a foreground deletion has to wait for a child with some owner references.
+    fn blocks_deletion(&self, references: &[Value]) -> bool {
+        let blocking = references.iter().filter(|reference| reference["blockOwnerDeletion"] == true);
+        let mut owners = blocking.filter_map(|reference| self.objects().find(|object| reference["uid"] == object.uid));
+        owners.any(|owner| owner.is_terminating() && owner.has_finalizer(Object::FOREGROUND))
     }
 
     fn note_version(&mut self, object: &Arc<Object>, exists: bool) {

@@ -65,7 +65,14 @@ pub(crate) async fn overwritten_fields(client: &Client, manifest: &Manifest, id:
         // The version that the operator has written cannot be converted.
         Err(_) => Value::Null,
     };
-    let paths = lost_paths("spec", &to_json(&manifest.object)["spec"], &live["spec"]);
+    let sent = to_json(&manifest.object);
+    let mut paths = lost_paths("spec", &sent["spec"], &live["spec"]);
+    // An update in another version has gone through the conversion, whose types may give an absent zero another meaning.
+    let is_converted = |entry: &Value| entry["apiVersion"] != live["apiVersion"] && entry["subresource"].is_null();
+    if items(&live["metadata"]["managedFields"]).iter().any(is_converted) {
+        let crd = definition(client, &resource).await.unwrap_or_default();
+        paths.extend(omitted_zeros("spec", spec_schema(&crd, &resource.version), &sent["spec"], &live["spec"]));
+    }
     paths.into_iter().map(|path| LostField { object: id.clone(), path, loser: Loser::Operator }).collect()
 }
 
@@ -87,10 +94,20 @@ pub(super) async fn lost_fields(
     {
         return Ok(Vec::new());
     }
-    let crd = client.api(&CRDS).find("", &format!("{}.{}", resource.plural, resource.group)).await?;
-    let crd = crd.as_ref().map(to_json).unwrap_or_default();
+    let crd = definition(client, resource).await?;
     let losses = losses(&crd, &resource.version, &sent["spec"], &response["spec"]);
     Ok(losses.into_iter().map(|(path, loser)| LostField { object: object.clone(), path, loser }).collect())
+}
+
+/// Returns the CRD of a resource, or null.
+async fn definition(client: &Client, resource: &Resource) -> client::Result<Value> {
+    let crd = client.api(&CRDS).find("", &format!("{}.{}", resource.plural, resource.group)).await?;
+    Ok(crd.as_ref().map(to_json).unwrap_or_default())
+}
+
+fn spec_schema<'a>(crd: &'a Value, version: &str) -> &'a Value {
+    let own = items(&crd["spec"]["versions"]).iter().find(|it| it["name"] == version).unwrap_or(&Value::Null);
+    &own["schema"]["openAPIV3Schema"]["properties"]["spec"]
 }
 
 /// Returns the paths that are lost from a `spec` which is written in one version of a CRD, each with its cause.
@@ -103,8 +120,7 @@ fn losses(crd: &Value, version: &str, sent: &Value, response: &Value) -> Vec<(St
     let (written, stored) = (version.to_owned(), text(&storage["name"]).to_owned());
     let conversion = Loser::Conversion { written: written.clone(), stored: stored.clone() };
     let omission = Loser::Omission { written, stored };
-    let own = versions.iter().find(|it| it["name"] == version).unwrap_or(&Value::Null);
-    let omitted = omitted_zeros("spec", &own["schema"]["openAPIV3Schema"]["properties"]["spec"], sent, response);
+    let omitted = omitted_zeros("spec", spec_schema(crd, version), sent, response);
     let omitted = omitted.into_iter().map(|path| (path, omission.clone()));
     lost.map(|path| (path, conversion.clone())).chain(omitted).collect()
 }

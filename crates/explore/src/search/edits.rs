@@ -446,8 +446,20 @@ impl History<'_> {
         for step in edited.actions.len() + 1..completed {
             if let Judgement::Finding = self.judge_step(case, &actions[..step], &run)? {
                 self.cover(&case.candidate, Coverage::Finding);
-                break;
+                return Ok(());
             }
+        }
+        // Without a finalizer, the operator has no part in a deletion.
+        let mut objects = run.checkpoints.get(edited.actions.len()).into_iter().flat_map(|state| &state.objects);
+        let has_finalizer =
+            objects.any(|it| it.id.builtin_kind().is_empty() && it.fields.contains_key(".metadata.finalizers"));
+        if self.deletes_in_foreground
+            && has_finalizer
+            && !reverts
+            && let Some(deletion) = edited.with_foreground_deletion()
+            && let Some(background) = run.checkpoints.get(deletion.actions.len())
+        {
+            self.check_foreground_deletion(&deletion, background)?;
         }
         Ok(())
     }

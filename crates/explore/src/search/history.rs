@@ -25,6 +25,8 @@ pub(super) struct History<'a> {
     pub search: &'a Search<'a>,
     /// The reference of the user's own steps.
     pub given: &'a Reference,
+    /// Whether their deletion works in the foreground too, so that one after an edit proves something.
+    pub deletes_in_foreground: bool,
     /// The new clusters, by the key of their steps.
     fresh: Mutex<BTreeMap<String, Arc<Mutex<Fresh>>>>,
     /// The differences that have a hint or a doubt.
@@ -126,7 +128,14 @@ impl<'a> History<'a> {
             }
         }
         let secrets = Mutex::new(reference::secrets(&runs));
-        History { search, given, fresh: Mutex::new(fresh), hinted: Mutex::default(), secrets }
+        History {
+            search,
+            given,
+            deletes_in_foreground: false,
+            fresh: Mutex::new(fresh),
+            hinted: Mutex::default(),
+            secrets,
+        }
     }
 
     /// Checks some references, and returns the first step with a finding in each.
@@ -190,21 +199,6 @@ impl<'a> History<'a> {
             }
         }
         Ok(None)
-    }
-
-    /// Checks that the deletion at the end of a sequence finishes in the foreground. The garbage collector then removes
-    /// the children while the operator still sees their owner, so the commits on the way are not compared.
-    pub fn check_foreground_deletion(&self, sequence: &Sequence) -> Result<(), Error> {
-        let run = self.run(&sequence.actions)?;
-        let stuck = reference::stuck_deletions(&run);
-        match run.symptoms.first().or(stuck.first()) {
-            Some(symptom) if symptom.is_rejected_step() => {
-                self.search.doubt(Some(Limit::Rejected), format!("`{sequence}` was not explored: {symptom}"));
-            }
-            Some(symptom) => _ = self.confirm(&sequence.actions[..run.last_step], &run, symptom)?,
-            None => {}
-        }
-        Ok(())
     }
 
     /// Reports the finding, the doubts or the hints that follow from the comparison of a run after some steps.

@@ -6,6 +6,7 @@ mod aftermath;
 mod edits;
 mod faults;
 mod follow_ups;
+mod foreground;
 mod history;
 mod limits;
 mod probes;
@@ -315,7 +316,8 @@ impl Search<'_> {
         report.runs = self.runner.runs.into_inner();
         report.not_run = report.planned - report.tested - report.inapplicable.len();
         report.findings.sort_by(|a, b| a.symptoms.cmp(&b.symptoms));
-        let shortfall = shortfall(report, self.runner.rules.strictness);
+        let is_budget = self.runner.rules.strictness == Strictness::Lenient && self.checks.perturbations.is_none();
+        let shortfall = shortfall(report, is_budget);
         if let Some(doubt) = shortfall.filter(|_| report.findings.is_empty() && !outcome.has_ended_early) {
             outcome.doubt(doubt, &self.checks.accept);
         }
@@ -346,19 +348,22 @@ impl Search<'_> {
         let derived = self.derive(&references[0].sequence);
         references.extend(self.references(&derived, &references[0])?);
         *stage = Stage::History;
-        let history = History::new(self, &references[0]);
+        let mut history = History::new(self, &references[0]);
         let wrong_steps = history.check(references)?;
         // A deletion in the foreground or after an edit proves something only if the plain one works.
-        let works = |deletion: &Sequence| {
-            let mut checked = references.iter().zip(&wrong_steps);
-            self.checks.oracles.contains(&Oracle::Deletion)
-                && checked.any(|(reference, wrong)| deletion.is_prefix_of(&reference.sequence) && wrong.is_none())
+        let background = |deletion: &Sequence| {
+            let mut checked = references.iter().zip(&wrong_steps).filter(|(_, wrong)| wrong.is_none());
+            let (reference, _) = checked.find(|(reference, _)| deletion.is_prefix_of(&reference.sequence))?;
+            let state = reference.runs.read().first()?.checkpoints.get(deletion.actions.len()).cloned();
+            state.filter(|_| self.checks.oracles.contains(&Oracle::Deletion))
         };
         *stage = Stage::References;
-        if let Some(deletion) = references[0].sequence.with_foreground_deletion().filter(works) {
-            history.check_foreground_deletion(&deletion)?;
+        if let Some(deletion) = references[0].sequence.with_foreground_deletion()
+            && let Some(state) = background(&deletion)
+        {
+            history.deletes_in_foreground = history.check_foreground_deletion(&deletion, &state)?;
         }
-        let deletes = references[0].sequence.with_deletion().filter(works).is_some();
+        let deletes = references[0].sequence.with_deletion().as_ref().and_then(background).is_some();
         *stage = if self.checks.edits > 0 { Stage::Edits } else { Stage::References };
         let edited = if self.checks.edits > 0 { history.try_edits(deletes)? } else { Edited::default() };
         let of_edits = self.references_of_edits(&edited.sequences, &references[0])?;
