@@ -45,6 +45,8 @@ pub(super) struct Successors<'a> {
     by_name: HashMap<(&'a Site, &'a str), Vec<&'a Deployer>>,
     /// The previous deployers of each Helm release, by its site and its record.
     releases: HashMap<(&'a Site, String), Vec<&'a Deployer>>,
+    /// The current deployer of each Helm release, in the same way.
+    heirs: HashMap<(&'a Site, String), &'a Deployer>,
     /// The groups of the previous deployers.
     predecessors: HashSet<Group<'a>>,
     /// The addresses of the deployers of both revisions whose unknown objects the change affects.
@@ -87,12 +89,15 @@ impl<'a> Successors<'a> {
         for (deployer, site) in previous.iter().copied().filter(|(deployer, _)| deployer.tool == Tool::Helm) {
             releases.entry((site, deployer.record_name())).or_default().push(deployer);
         }
+        let heirs = current.iter().filter(|(deployer, _)| deployer.tool == Tool::Helm);
+        let heirs = heirs.map(|&(deployer, site)| ((site, deployer.record_name()), deployer)).collect();
         let deleting = old.deployers.iter().chain(new.deployers).filter(|deployer| deployer.may_delete());
         Successors {
             pairing,
             removed,
             by_name,
             releases,
+            heirs,
             predecessors: groups[0].keys().copied().collect(),
             affected,
             deleted: HashSet::new(),
@@ -125,6 +130,13 @@ impl<'a> Successors<'a> {
         self.by_name.get(&(self.pairing.site(old), old.lasting_name()))?.iter().copied().max_by_key(likeness)
     }
 
+    /// Returns the current deployer that continues the record of a previous one. A HelmRelease of another name upgrades a
+    /// release that it finds.
+    fn heir(&self, old: &'a Deployer) -> Option<&'a Deployer> {
+        let by_record = || self.heirs.get(&(self.pairing.site(old), old.record_name())).copied();
+        self.of(old).or_else(|| (old.tool == Tool::Helm).then(by_record)?)
+    }
+
     /// Returns the build of the new files by a deployer that the change removes.
     pub fn interim_of_removed(&self, old: &Deployer) -> &'a Interim {
         let found = self.removed.iter().find(|removed| std::ptr::eq(&*removed.deployer, old));
@@ -136,9 +148,10 @@ impl<'a> Successors<'a> {
         self.deleting.contains(name)
     }
 
-    /// Returns whether the previous revision has a current deployer too.
+    /// Returns whether the previous revision has a current deployer too, or leaves it its release.
     pub fn has_predecessor(&self, new: &'a Deployer) -> bool {
         self.predecessors.contains(&(Some(&new.site), new.lasting_name()))
+            || new.tool == Tool::Helm && self.operation(new) == Operation::Upgrade
     }
 
     /// Returns whether the change affects the unknown objects of a previous or a current deployer.
@@ -150,7 +163,7 @@ impl<'a> Successors<'a> {
     pub fn fate(&self, old: &'a Deployer, object: &Value, is_retained: bool) -> Fate {
         // An unknown part that is the same in both revisions cannot have gained the object.
         let may_hide = |new: &Deployer| new.extent == Extent::Failed && self.is_affected(new);
-        match (self.fate_of_deployer(old), self.of(old)) {
+        match (self.fate_of_deployer(old), self.heir(old)) {
             (deleted @ Fate::Deleted(Trigger::Reinstallation), _)
                 if self.may_ever_delete(old, object, Removal::Reinstallation) =>
             {

@@ -14,7 +14,8 @@ impl<'a> Review<'a> {
     pub(super) fn keeps_deployer(&self, before: &Entry<'a>, new: &Deployer) -> bool {
         let old = before.deployer;
         if old.tool != Tool::User {
-            return old.lasting_name() == new.lasting_name();
+            let has_same_release = [old.tool, new.tool] == [Tool::Helm; 2] && old.record_name() == new.record_name();
+            return old.lasting_name() == new.lasting_name() || has_same_release;
         }
         // Input without a place in the repository, such as a pipe, stands for all that its deployer applies.
         let has_place = new.tool != Tool::User || new.root_file.is_some();

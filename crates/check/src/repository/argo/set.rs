@@ -180,6 +180,7 @@ pub(in crate::repository) fn generate(
     check_names(&owner, &applications, build);
     share_selectors(&mut applications);
     for Application { value, .. } in &mut applications {
+        value.set_at(&["apiVersion"], "argoproj.io/v1alpha1".into());
         value.set_at(&["kind"], "Application".into());
         value.set_at(&["metadata", "namespace"], manifest.value.namespace().into());
     }

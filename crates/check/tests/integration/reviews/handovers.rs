@@ -276,3 +276,42 @@ fn a_removed_overlay_is_renamed_only_if_no_other_environment_can_be_meant() {
         expect(&compare_sources(roots.each_ref().map(in_work_tree)), "data loss", is_lost);
     }
 }
+
+#[test]
+fn a_generated_application_prunes_what_a_written_one_of_its_name_has_left() {
+    let set =
+        application_set("{list: {elements: [{name: prod}]}}").replace("{name: all}", "{name: all, namespace: argocd}");
+    let application = APPLICATION.replace("name: shop", "name: prod");
+    for (path, is_lost) in [("apps", false), ("other", true)] {
+        let files = [
+            ("root.yaml", &*parent()),
+            ("children/a.yaml", &application),
+            ("apps/a.yaml", CLAIM),
+            ("other/a.yaml", CONFIG_MAP),
+        ];
+        let report = review(&files, &[("children/a.yaml", &set.replace("path: apps", &format!("path: {path}")))]);
+        expect(&report, "data loss", is_lost);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn a_release_of_another_name_upgrades_the_one_that_it_finds() {
+    let template = format!("{{{{ if not .Values.small }}}}\n{CLAIM}{{{{ end }}}}");
+    let (release, parent) = (format!("{RELEASE}  releaseName: db\n"), FLUX.replace("prune: true", "prune: false"));
+    for (fields, is_lost) in [
+        ("releaseName: db", false),
+        ("releaseName: db\n  values: {small: true}", true),
+        ("releaseName: other\n  values: {small: true}", false),
+    ] {
+        let renamed = format!("{}  {fields}\n", RELEASE.replace("{name: shop,", "{name: store,"));
+        let files = [
+            ("flux.yaml", &*parent),
+            ("apps/a.yaml", &release),
+            CHART,
+            (TEMPLATE, &template),
+            ("chart/templates/b.yaml", CONFIG_MAP),
+        ];
+        expect(&review(&files, &[("apps/a.yaml", &renamed)]), "data loss", is_lost);
+    }
+}
