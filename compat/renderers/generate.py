@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Prints small repositories as JSON lines. Each has a `deployer` for the directory `app`, and its other `files`.
 
-recorded.jsonl has the first 120 cases of seed 1. Each has the `objects` that the original renders, or `"fails": true`.
+recorded.jsonl has the first 120 cases of seed 1, and cases 35, 218, 223 and 354 of seed 7.
+Each has the `objects` that the original renders, or `"fails": true`.
 An Application went to `GenerateManifests` of Argo CD's repository server at commit 3fbdf000, with kustomize 5.8.1 and Helm 4.
 An ApplicationSet went to `GenerateApplications` there, and has the objects of its only Application, or the `destinations` of all.
 A Kustomization went to the generator, the build and the substitution in github.com/fluxcd/pkg at commit 2af20814.

@@ -46,6 +46,7 @@ fn extended(tool: Tool, key: &str, mut own: Vec<Value>, added: Vec<Value>) -> Ve
             }
             // The order matters if one entry renames an image that another one selects.
             own.sort_by(|a, b| text(a, &["name"]).cmp(text(b, &["name"])));
+            own.dedup_by(|later, first| later.get("name") == first.get("name"));
         }
         (Tool::Flux, "images") => {
             for entry in added {

@@ -66,8 +66,13 @@ impl Source<'_> {
     }
 }
 
-/// Merges overrides into a source. Argo CD decodes the result into the same struct, so a null removes only a Helm value.
+/// Merges overrides into a source. Argo CD decodes the result into the same struct, so a null removes only a Helm value,
+/// and an item of a list keeps the other fields of the one that was in its place.
 fn apply(source: &mut Value, overrides: &Value, is_in_values: bool) {
+    if let (Some(items), Some(added), false) = (source.as_array_mut(), overrides.as_array(), is_in_values) {
+        items.resize(added.len(), Value::Null);
+        return items.iter_mut().zip(added).for_each(|(item, new)| apply(item, new, false));
+    }
     let Some(added) = overrides.as_object() else { return source.clone_from(overrides) };
     if source.as_object().is_none() {
         *source = Map::new().into();

@@ -3,7 +3,7 @@
 use super::{Directory, Source};
 use crate::finding::{Finding, Severity};
 use crate::repository::Build;
-use crate::repository::fields::{entries, given, is_true, scalar, text};
+use crate::repository::fields::{entries, given, is_true, list, scalar, text};
 use crate::repository::understood::is_set;
 use crate::unknown::has_placeholder;
 use object::Value;
@@ -71,11 +71,17 @@ impl Directory {
             findings.push(self.owner.finding(Severity::Error, "kustomize.patches", message));
         }
         for (field, force) in [("commonAnnotations", "forceCommonAnnotations"), ("commonLabels", "forceCommonLabels")] {
-            if is_enabled(force) || field == "commonLabels" && is_enabled("labelWithoutSelector") {
-                continue;
-            }
+            let is_alike = |entry: &&Value| {
+                !is_true(entry, &["includeSelectors"])
+                    && is_true(entry, &["includeTemplates"]) == is_enabled("labelIncludeTemplates")
+            };
+            let own = match field == "commonLabels" && is_enabled("labelWithoutSelector") {
+                true => list(&written, &["labels"]).iter().find(is_alike).and_then(|entry| entry.get("pairs")),
+                false => written.get(field),
+            };
+            let Some(own) = own.filter(|_| !is_enabled(force)) else { continue };
             let added = entries(&self.source, &["kustomize", field]);
-            findings.extend(added.filter(|(key, _)| written.at(&[field, key]).is_some()).map(|(key, _)| {
+            findings.extend(added.filter(|(key, _)| own.get(key).is_some()).map(|(key, _)| {
                 let message = format!("Argo CD fails, because the kustomization has {key} too; set {force}");
                 self.owner.finding(Severity::Error, &format!("kustomize.{field}"), message)
             }));
