@@ -18,6 +18,7 @@ pub(crate) fn is_generator(object: &Value) -> bool {
             | ("helm.fluxcd.io", _, "HelmRelease")
             | ("helm.crossplane.io" | "helm.m.crossplane.io", _, "Release")
             | ("addons.cluster.x-k8s.io", _, "HelmChartProxy")
+            | ("config.projectsveltos.io", _, "ClusterProfile" | "Profile")
     )
 }
 

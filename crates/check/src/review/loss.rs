@@ -179,14 +179,20 @@ pub(crate) fn may_create_data(object: &Value) -> bool {
     }
 }
 
-/// Returns whether a resource selects a Namespace or a Tenant only in its previous version, and so may prune its objects there.
-pub(super) fn is_deselected(resource: &Value, old: &Value, new: &Value) -> bool {
-    let key = match type_of(old) {
-        ("", _, "Namespace") => "namespaceSelector",
-        (tenancy::api::GROUP, _, "Tenant") => "tenantSelector",
-        _ => return false,
+/// Returns whether a resource selects an object only in its previous version, and so may prune what it has put there.
+///
+/// A custom resource can stand for a cluster. One controller can select it for another, so any of them counts then. For a
+/// Namespace or a Tenant, the resource has to be one that `deploys` unknown objects.
+pub(super) fn is_deselected(resource: &Value, deploys: bool, old: &Value, new: &Value) -> bool {
+    let is_selector = |key: &str| match type_of(old) {
+        ("", _, "Namespace") => deploys && key == "namespaceSelector",
+        (tenancy::api::GROUP, _, "Tenant") => deploys && key == "tenantSelector",
+        _ => {
+            key.ends_with("Selector")
+                && [resource, old].iter().all(|it| has_unknown_controller(it) && !is_stateless(it))
+        }
     };
-    let written = nodes(resource, |_, _| false).filter(|(name, _)| *name == key);
+    let written = nodes(resource, |_, _| false).filter(|(key, _)| is_selector(key));
     let mut selectors = written.flat_map(|(_, selector)| Labels::from_object(selector));
     selectors.any(|selector| selector.matches_object(old) && !selector.matches_object(new))
 }
@@ -238,10 +244,12 @@ fn has_operator_storage(object: &Value) -> bool {
     has_unknown_controller(object) && object.get("spec").is_some_and(requests_storage)
 }
 
-/// Returns whether the spec of a custom resource names a chart or a repository, or contains the manifest of some data.
+/// Returns whether the spec of a custom resource names a chart or a repository, or contains the manifest of some data or of
+/// a deployer.
 fn describes_objects(spec: &Value, object: &Value) -> bool {
     let is_manifest = |value: &Value| value.get("apiVersion").is_some() && !value.name().is_empty();
-    let has_data = |spec| nodes(spec, |_, _| false).any(|(_, value)| is_manifest(value) && is_data(value));
+    let leads_to_data = |value: &Value| is_data(value) || deploying_tool(value).is_some();
+    let has_data = |spec| nodes(spec, |_, _| false).any(|(_, value)| is_manifest(value) && leads_to_data(value));
     let is_source = |key: &str| {
         ["artifacts", "fetch", "git", "kustomize", "repo", "repoURL", "sourceRef", "valuesContent"].contains(&key)
             || ["chart", "helm"].iter().any(|start| key.starts_with(start))

@@ -73,21 +73,23 @@ pub(super) fn find<'a>(review: &Review<'a>, successors: &Successors<'a>, edits: 
     }
     found.extend(of_values(successors, edits));
     found.extend(of_settings(review, successors, edits));
-    let controllers = review.new.entries.iter().filter(|it| it.manifest.scope.is_some());
+    let controllers = review.new.entries.iter();
+    let controllers =
+        controllers.filter(|it| it.manifest.scope.is_some() || loss::has_unknown_controller(&it.manifest.value));
     let pairs = review.new.entries.iter().enumerate().filter_map(|(at, new)| Some((review.previous(at)?, new)));
     let labels = |entry: &Entry<'a>| entry.manifest.value.at(&["metadata", "labels"]);
     let relabelled = Vec::from_iter(pairs.filter(|(old, new)| labels(old) != labels(new)));
     for entry in controllers {
         let (object, site) = (&entry.manifest.value, &entry.deployer.site);
+        let deploys = entry.manifest.scope.is_some();
         let is_deselected = |(old, new): &(&Entry, &Entry)| {
             shares_objects(site, &new.deployer.site)
-                && loss::is_deselected(object, &old.manifest.value, &new.manifest.value)
+                && loss::is_deselected(object, deploys, &old.manifest.value, &new.manifest.value)
         };
         let is_input = |file: &Path| is_among(&entry.manifest.inputs, file);
-        if edits.has_input_of_controller(object, site)
-            || edits.files.iter().any(|(file, _)| is_input(file))
-            || relabelled.iter().any(is_deselected)
-        {
+        let has_edited_input =
+            || edits.has_input_of_controller(object, site) || edits.files.iter().any(|(file, _)| is_input(file));
+        if deploys && has_edited_input() || relabelled.iter().any(is_deselected) {
             found.push(of_controller(entry, site));
         }
     }

@@ -493,3 +493,25 @@ fn a_source_that_can_no_longer_be_built_is_a_warning_without_pruning() {
         assert_eq!(severities(&report, "not compared"), ["warning"], "{source}: {report}");
     }
 }
+
+#[test]
+fn a_controller_of_add_ons_follows_the_labels_of_a_cluster_and_the_manifests_that_it_has() {
+    let cluster =
+        "{apiVersion: cluster.x-k8s.io/v1beta1, kind: Cluster, metadata: {name: a, labels: {env: prod, team: a}}}";
+    let placement = "{apiVersion: cluster.open-cluster-management.io/v1beta1, kind: Placement, metadata: {name: a},
+        spec: {predicates: [{requiredClusterSelector: {labelSelector: {matchLabels: {env: prod}}}}]}}";
+    let profile = "{apiVersion: config.projectsveltos.io/v1beta1, kind: ClusterProfile, metadata: {name: a},
+        spec: {policyRefs: [{kind: ConfigMap, name: settings, namespace: default}]}}";
+    let manifests = format!("{CONFIG_MAP}data: {{a.yaml: '{}'}}", embedded_claim());
+    let wrapper = "{apiVersion: kubernetes.crossplane.io/v1alpha2, kind: Object, metadata: {name: a}, spec: {forProvider: {manifest:
+        {apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: a}, spec: {chart: {spec: {version: 1.9.0}}}}}}}";
+    for (other, edited, [old, new], is_unknown) in [
+        (placement, cluster, ["env: prod", "env: test"], true),
+        (placement, cluster, ["team: a", "team: b"], false),
+        (profile, &manifests, ["name: data", "name: other"], true),
+        (CONFIG_MAP, wrapper, ["1.9.0", "2.0.0"], true),
+    ] {
+        let report = review(&[("a.yaml", other), ("b.yaml", edited)], &[("b.yaml", &edited.replace(old, new))]);
+        expect(&report, r#""action":"unknown""#, is_unknown);
+    }
+}
