@@ -67,7 +67,7 @@ fn disagreement(case: &Value) -> Option<String> {
 
 /// `compat/renderers/generate.py` describes the recording. `STANCHION_RENDERER_CASES` names another one.
 #[test]
-#[ignore = "needs kubectl and helm"]
+#[ignore = "needs helm"]
 fn objects_and_failures_equal_those_of_argo_cd_and_flux() {
     let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/renderers/recorded.jsonl");
     let text = std::fs::read_to_string(std::env::var("STANCHION_RENDERER_CASES").unwrap_or(sample.into())).unwrap();
@@ -213,7 +213,7 @@ fn a_source_skips_only_its_own_crds() {
 }
 
 #[test]
-#[ignore = "needs kubectl and helm"]
+#[ignore = "needs helm"]
 fn data_whose_namespace_depends_on_the_version_of_kustomize_cannot_be_compared() {
     let in_release = CLAIM.replace("name: data", "name: data, namespace: '{{ .Release.Namespace }}'");
     let entry = |fields: &str| format!("helmCharts: [{{name: shop, {fields}}}]");
@@ -239,7 +239,7 @@ fn data_whose_namespace_depends_on_the_version_of_kustomize_cannot_be_compared()
 }
 
 #[test]
-#[ignore = "needs kubectl and helm"]
+#[ignore = "needs helm"]
 fn a_copy_of_a_chart_does_not_stand_for_a_pinned_version() {
     let entry = |version| format!("helmCharts: [{{name: shop, repo: 'https://charts.example', version: {version}}}]");
     let files = [
@@ -289,7 +289,7 @@ fn a_copy_outside_the_manifest_does_not_keep_an_object() {
 }
 
 #[test]
-#[ignore = "needs kubectl and helm"]
+#[ignore = "needs helm"]
 fn an_object_keeps_its_template_after_a_patch_of_all_annotations() {
     for patch in [
         r#"[{"op": "add", "path": "/metadata/annotations", "value": {"a": "b"}}]"#,
